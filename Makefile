@@ -25,7 +25,7 @@ packages = $(shell $(GO) list ./... | grep -v '/e2e')
 
 gofmt = files=$$(gofmt -l $$(find . -name '*.go' -not -path '*/node_modules/*' -not -path './.*')); if [ -n "$$files" ]; then echo "gofmt -w $$files"; exit 1; fi
 
-.PHONY: release modules releases prepare quick all help build check lint test test-all test-rest test-long test-kernels test-arm64 race fleet js bench bench-million bench-peers bench-overload bench-keeper fuzz e2e soak soak-keeper soak-fleet soak-experiments soak-memory soak-health record-drills simulate run chat orders package image chart install clean deps gen gen-docs probe-release dashboards-png
+.PHONY: release modules releases prepare quick all help build check lint test test-all test-rest test-long test-kernels test-arm64 race fleet js bench bench-million bench-peers bench-overload bench-keeper fuzz e2e soak soak-keeper soak-fleet soak-experiments soak-memory soak-health record-drills simulate run chat orders package image chart install clean deps gen gen-handover gen-docs probe-release dashboards-png
 
 all: check test ## format check, vet, build and "make test"
 
@@ -198,7 +198,10 @@ install: build ## install into PREFIX (/usr/local), with shell completions
 	bin/pushctl completion zsh > $(DESTDIR)$(PREFIX)/share/zsh/site-functions/_pushctl
 	bin/pushctl completion fish > $(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d/pushctl.fish
 
-gen: ## regenerate the committed generated files: dashboards, eBPF objects (clang-14)
+gen-handover: ## regenerate the code that carries state across a live upgrade
+	$(GO) run ./pushd/memory/handover/generate pushd
+
+gen: gen-handover ## regenerate the committed generated files: handover code, dashboards, eBPF objects (clang-14)
 	$(GO) run ./dashboards/generate dashboards
 	@scripts/gen-bpf.sh
 

@@ -155,19 +155,11 @@ func (b *batch) addFromClients(order *clientOrder, m *message.Message, wait int6
 	return due
 }
 
-// Fields of a KindSeen record.
-const (
-	fieldFromClient = 3  // release 0.2.0 skips it
-	fieldSender     = 10 // of the message that follows; release 0.3.0 skips it
-)
-
 func (q *clientQueue) handOver(link *handover.Link) error {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	for _, m := range q.messages {
-		var e handover.Enc
-		e.Uint(fieldSender, uint64(m.sender))
-		e.Bytes(fieldFromClient, m.tail)
+		e := handover.Encode(&seenRecord{sender: m.sender, fromClient: m.tail})
 		if err := link.Put(handover.KindSeen, e); err != nil {
 			return err
 		}

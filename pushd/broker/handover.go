@@ -141,11 +141,16 @@ func (c *Counts) each(f func(name string, v *uint64)) {
 // seenPerRecord limits the size of a record of recent IDs.
 const seenPerRecord = 4096
 
-// Fields of a KindSeen record that hold recent message IDs.
-const (
-	fieldSeenSecret = 1
-	fieldSeenIDs    = 2
-)
+// seenRecord is a KindSeen record. It has either recent message IDs or a waiting message of a client.
+//
+//handover:record
+type seenRecord struct {
+	secret []uint64 `handover:"1"`
+	ids    []uint64 `handover:"2"` // triples of a place in the table, a hash, and the kind with the time
+
+	sender     push.Handle `handover:"10"` // release 0.3.0 skips it
+	fromClient []byte      `handover:"3"`  // release 0.2.0 skips it
+}
 
 // HandOver sends the totals, the recent IDs and the clients' waiting messages to a successor. The caller has called
 // Hold, and stopped the loops.
@@ -154,8 +159,10 @@ func (p *Broker) HandOver(link *handover.Link) error {
 	p.rates.update(reactor.MS(p.Clock()), &p.total)
 	total, rates := p.total, p.rates
 	p.mu.Unlock()
-	var e handover.Enc
-	stats.Counts(&e, func(f func(string, *uint64)) { total.each(f); rates.each(f) })
+	e := stats.Counts(func(f func(string, *uint64)) {
+		total.each(f)
+		rates.each(f)
+	})
 	if err := link.Put(handover.KindCounts, e); err != nil {
 		return err
 	}
@@ -166,8 +173,8 @@ func (p *Broker) HandOver(link *handover.Link) error {
 	list := []uint64{}
 	flush := func() error {
 		e = e[:0]
-		e.List(fieldSeenSecret, p.secret[:]...)
-		e.List(fieldSeenIDs, list...)
+		saved := seenRecord{secret: p.secret[:], ids: list}
+		saved.Append(&e)
 		list = list[:0]
 		return link.Put(handover.KindSeen, e)
 	}
@@ -194,25 +201,18 @@ func (p *Broker) TakeOver(k handover.Kind, record []byte) error {
 		defer p.rates.startAt(&p.total) // also after a predecessor that sends no rates
 		return errors.Join(stats.ReadCounts(record, p.total.each), stats.ReadCounts(record, p.rates.each))
 	}
-	var sender push.Handle
-	f := handover.Read(record)
-	for f.Next() {
-		switch f.Num {
-		case fieldSeenSecret:
-			copy(p.secret[:], f.List(nil))
-		case fieldSeenIDs:
-			for list := f.List(nil); len(list) >= 3; list = list[3:] {
-				p.dedup.restore(uint32(list[0]), list[1], targetKind(list[2]>>32), uint32(list[2]))
-			}
-		case fieldSender:
-			sender = push.Handle(f.Uint)
-		case fieldFromClient:
-			p.clients.add(clientMessage{bytes.Clone(f.Raw), sender, p.Clock()}) // they fitted before
-		default:
-			f.Skip()
-		}
+	var saved seenRecord
+	if err := saved.Decode(record); err != nil {
+		return err
 	}
-	return f.Err
+	copy(p.secret[:], saved.secret)
+	for ids := saved.ids; len(ids) >= 3; ids = ids[3:] {
+		p.dedup.restore(uint32(ids[0]), ids[1], targetKind(ids[2]>>32), uint32(ids[2]))
+	}
+	if saved.fromClient != nil {
+		p.clients.add(clientMessage{bytes.Clone(saved.fromClient), saved.sender, p.Clock()}) // they fitted before
+	}
+	return nil
 }
 
 // restore puts a hash into its old slot, because a queued message refers to that slot.

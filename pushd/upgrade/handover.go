@@ -132,14 +132,15 @@ func (s *successor) await(want handover.Kind) error {
 	s.took = s.took || err == nil && k == handover.KindTook
 	switch {
 	case err == nil && k == want:
-		for f := handover.Read(record); k == handover.KindReady && f.Next(); {
-			if f.Num == fieldReadyFormat {
-				s.reads = int(f.Uint)
-			}
+		if k != handover.KindReady {
+			return nil
 		}
-		return nil
+		ready := readyRecord{format: s.reads}
+		err = ready.Decode(record)
+		s.reads = ready.format
+		return err
 	case err == nil && k == handover.KindFail:
-		return fmt.Errorf("the new process cannot take over: %s", handover.TextOf(record))
+		return handover.FailureOf(record)
 	case errors.Is(err, io.EOF):
 		<-s.ended
 		return fmt.Errorf("the new process exited (%s): see its log", s.cmd.ProcessState)
@@ -381,10 +382,7 @@ func (s *successor) handOver() error {
 		if k.Source != sourceAdmin {
 			continue // the successor reads the other sources itself
 		}
-		var e handover.Enc
-		e.Text(fieldKnobName, k.Name)
-		e.Text(fieldKnobValue, k.Value)
-		e.Text(fieldKnobWhy, k.Why)
+		e := handover.Encode(&knobRecord{name: k.Name, value: k.Value, why: k.Why})
 		if err := l.Put(handover.KindKnob, e); err != nil {
 			return err
 		}
@@ -418,9 +416,7 @@ func (s *successor) leave(loops func()) {
 		}
 		talking.Lock()
 		defer talking.Unlock()
-		var e handover.Enc
-		e.Text(fieldCallerSocket, name)
-		e.Bytes(fieldCallerInput, early)
+		e := handover.Encode(&callerRecord{socket: name, input: early})
 		var said error
 		return errors.Join(raw.Control(func(fd uintptr) { said = s.talk.Say(handover.KindCaller, e, int(fd)) }), said)
 	})

@@ -39,7 +39,9 @@ type Steps struct {
 }
 
 // Fail reports to the old process why this process cannot take over.
-func (p *Predecessor) Fail(err error) { _ = p.talk.Say(handover.KindFail, handover.Text(err.Error())) }
+func (p *Predecessor) Fail(err error) {
+	_ = p.talk.Say(handover.KindFail, handover.Encode(&handover.Failure{Reason: err.Error()}))
+}
 
 // TakeOver receives the state of the node, and returns when this process serves its connections. After an error
 // the old process continues unchanged.
@@ -61,8 +63,7 @@ func (p *Predecessor) TakeOver(c Config, steps Steps) (err error) {
 			return err
 		}
 	}
-	var reads handover.Enc
-	reads.Uint(fieldReadyFormat, handover.Format)
+	reads := handover.Encode(&readyRecord{format: handover.Format})
 	if err := p.talk.Say(handover.KindReady, reads); err != nil {
 		return err
 	}
@@ -179,19 +180,15 @@ func (p *Predecessor) readState(l *handover.Link, in *slab.Incoming) error {
 // takeKnob restores a knob that was set on this node only. It skips a knob that this build lacks or whose value it
 // refuses.
 func (p *Predecessor) takeKnob(record []byte) error {
-	var v [fieldKnobWhy + 1]string
-	f := handover.Read(record)
-	for f.Next() {
-		if f.Num < len(v) {
-			v[f.Num] = f.Text()
-		} else {
-			f.Skip()
-		}
+	var knob knobRecord
+	if err := knob.Decode(record); err != nil {
+		return err
 	}
-	if _, err := p.c.Knobs.Set(v[fieldKnobName], v[fieldKnobValue], sourceAdmin, v[fieldKnobWhy]); err != nil {
-		p.c.Log.Warn("cannot restore a knob after the upgrade", "knob", v[fieldKnobName], "was", v[fieldKnobValue], "err", err)
+	_, err := p.c.Knobs.Set(knob.name, knob.value, sourceAdmin, knob.why)
+	if err != nil {
+		p.c.Log.Warn("cannot restore a knob after the upgrade", "knob", knob.name, "was", knob.value, "err", err)
 	}
-	return f.Err
+	return nil
 }
 
 // Finish receives the private connections and the history until the old process exits. It calls onFree once that
@@ -224,25 +221,19 @@ func (p *Predecessor) Finish(onFree func()) {
 }
 
 func (p *Predecessor) takeCaller(l *handover.Link, record []byte) {
-	var name string
-	var early []byte
-	for f := handover.Read(record); f.Next(); {
-		switch f.Num {
-		case fieldCallerSocket:
-			name = f.Text()
-		case fieldCallerInput:
-			early = slices.Clone(f.Raw)
-		}
-	}
 	fd, err := l.Take()
 	if err != nil {
 		return
 	}
-	f := os.NewFile(uintptr(fd), name)
+	f := os.NewFile(uintptr(fd), "API connection")
 	defer f.Close()
+	var caller callerRecord
+	if err := caller.Decode(record); err != nil {
+		return
+	}
 	c, err := net.FileConn(f)
 	if err != nil {
 		return
 	}
-	p.c.Private.Take(name, c, early)
+	p.c.Private.Take(caller.socket, c, slices.Clone(caller.input))
 }

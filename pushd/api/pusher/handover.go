@@ -1,20 +1,28 @@
 package pusher
 
 import (
+	"bytes"
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/pusher"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
-// A record of handover.KindWebhook is a subject that is leaving, or an event that waits.
-const (
-	fieldLeaving = iota + 1
-	fieldApp
-	fieldChannel
-	fieldEvent
-	fieldAt // ms since 1970
-)
+// webhookRecord is a handover.KindWebhook record. It has one subject that is leaving, or one event that waits.
+//
+//handover:record
+type webhookRecord struct {
+	leaving []string      `handover:"1"`
+	events  []eventRecord `handover:"inline"`
+}
+
+//handover:record
+type eventRecord struct {
+	app     string    `handover:"2"`
+	channel string    `handover:"3"`
+	text    []byte    `handover:"4"`
+	at      time.Time `handover:"5,ms"`
+}
 
 // HandOver gives the state to a successor process, and sends nothing more until Release. The successor repeats the
 // requests that are under way.
@@ -24,20 +32,14 @@ func (w *Webhooks) HandOver(l *handover.Link) error {
 	var records []handover.Enc
 	for subject, left := range w.present {
 		if !left.IsZero() {
-			var e handover.Enc
-			e.Text(fieldLeaving, subject)
-			records = append(records, e)
+			records = append(records, handover.Encode(&webhookRecord{leaving: []string{subject}}))
 		}
 	}
 	for app, q := range w.queues {
 		for element := q.all.Front(); element != nil; element = element.Next() {
 			event := element.Value.(*queued)
-			var e handover.Enc
-			e.Text(fieldApp, app)
-			e.Text(fieldChannel, string(event.channel))
-			e.Bytes(fieldEvent, event.text)
-			e.Int(fieldAt, event.at.UnixMilli())
-			records = append(records, e)
+			saved := eventRecord{app: app, channel: string(event.channel), text: event.text, at: event.at}
+			records = append(records, handover.Encode(&saved))
 		}
 	}
 	w.mu.Unlock()
@@ -51,31 +53,17 @@ func (w *Webhooks) HandOver(l *handover.Link) error {
 
 // TakeOver reads a record of HandOver. Call it before Start.
 func (w *Webhooks) TakeOver(record []byte) error {
+	var saved webhookRecord
+	if err := saved.Decode(record); err != nil {
+		return err
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	var app string
-	var event queued
-	f := handover.Read(record)
-	for f.Next() {
-		switch f.Num {
-		case fieldLeaving:
-			w.inherited = append(w.inherited, f.Text())
-		case fieldApp:
-			app = f.Text()
-		case fieldChannel:
-			event.channel = pusher.Channel(f.Text())
-		case fieldEvent:
-			event.text = []byte(f.Text())
-		case fieldAt:
-			event.at = time.UnixMilli(f.Int())
-		default:
-			f.Skip()
-		}
+	w.inherited = append(w.inherited, saved.leaving...)
+	for _, e := range saved.events {
+		w.queueOf(e.app).push(&queued{channel: pusher.Channel(e.channel), text: bytes.Clone(e.text), at: e.at})
 	}
-	if f.Err == nil && event.text != nil {
-		w.queueOf(app).push(&event)
-	}
-	return f.Err
+	return nil
 }
 
 // Release resumes after a failed upgrade.

@@ -2,34 +2,52 @@ package events
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
-// Fields of a count of dropped events.
-const (
-	fieldDropReason = 1
-	fieldDropCount  = 2
-)
+// feedRecord is a KindEvents record. It has the counters of a feed, one request, or one absence.
+//
+//handover:record
+type feedRecord struct {
+	seq      uint64          `handover:"1"`
+	sent     uint64          `handover:"2"`
+	retries  uint64          `handover:"3"`
+	busy     uint64          `handover:"4"`
+	dropped  []droppedRecord `handover:"5"`
+	requests []requestRecord `handover:"inline"`
+	absences []absenceRecord `handover:"inline"`
+	app      string          `handover:"30"` // see Config.App
+}
 
-// Fields of a KindEvents record.
-const (
-	fieldSeq            = 1
-	fieldSent           = 2
-	fieldRetries        = 3
-	fieldBusy           = 4
-	fieldDropped        = 5
-	fieldRequestID      = 10
-	fieldRequestEvents  = 11
-	fieldRequestAt      = 12
-	fieldRequestText    = 13
-	fieldRequestRefused = 14
-	fieldEventText      = 20
-	fieldEventAt        = 21
-	fieldEventGroup     = 22
-)
+//handover:record
+type droppedRecord struct {
+	reason string `handover:"1"`
+	count  uint64 `handover:"2"`
+}
+
+// requestRecord is a request that waits.
+//
+//handover:record
+type requestRecord struct {
+	id      string    `handover:"10"`
+	events  uint32    `handover:"11"`
+	at      time.Time `handover:"12,ms"`
+	text    []byte    `handover:"13"`
+	refused time.Time `handover:"14,ms,omitempty"`
+}
+
+// absenceRecord is a user or group whose departure is not reported yet.
+//
+//handover:record
+type absenceRecord struct {
+	name  string    `handover:"20"`
+	at    time.Time `handover:"21,ms"`
+	group bool      `handover:"22"`
+}
 
 // HandOver tells a successor all that waits. Until Release nothing is sent that is not on
 // its way already; such a request the successor sends again, with the same id.
@@ -37,30 +55,16 @@ func (f *Feed) HandOver(l *handover.Link) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.held = true
-	var e handover.Enc
-	e.Uint(fieldSeq, f.seq)
-	e.Uint(fieldSent, f.stats.Sent)
-	e.Uint(fieldRetries, f.stats.Retries)
-	e.Uint(fieldBusy, f.stats.Busy)
+	counters := feedRecord{seq: f.seq, sent: f.stats.Sent, retries: f.stats.Retries, busy: f.stats.Busy}
 	for reason, n := range f.stats.Dropped {
-		var d handover.Enc
-		d.Text(fieldDropReason, reason)
-		d.Uint(fieldDropCount, n)
-		e.Bytes(fieldDropped, d)
+		counters.dropped = append(counters.dropped, droppedRecord{reason, n})
 	}
-	if err := f.put(l, e); err != nil {
+	if err := f.put(l, counters); err != nil {
 		return err
 	}
 	for _, r := range slices.Concat(f.waiting, f.aside.requests) {
-		var e handover.Enc
-		e.Text(fieldRequestID, r.id)
-		e.Uint(fieldRequestEvents, uint64(r.events))
-		e.Int(fieldRequestAt, r.at.UnixMilli())
-		e.Bytes(fieldRequestText, r.text)
-		if !r.refused.IsZero() {
-			e.Int(fieldRequestRefused, r.refused.UnixMilli())
-		}
-		if err := f.put(l, e); err != nil {
+		saved := requestRecord{id: r.id, events: r.events, at: r.at, text: r.text, refused: r.refused}
+		if err := f.put(l, feedRecord{requests: []requestRecord{saved}}); err != nil {
 			return err
 		}
 	}
@@ -68,35 +72,26 @@ func (f *Feed) HandOver(l *handover.Link) error {
 		if f.away.since[w.name] != w.at {
 			continue
 		}
-		var e handover.Enc
-		e.Text(fieldEventText, w.text)
-		e.Int(fieldEventAt, w.at.UnixMilli())
-		if w.group {
-			e.Uint(fieldEventGroup, 1)
-		}
-		if err := f.put(l, e); err != nil {
+		saved := absenceRecord{name: w.text, at: w.at, group: w.group}
+		if err := f.put(l, feedRecord{absences: []absenceRecord{saved}}); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// fieldApp says in each record of which feed it is.
-const fieldApp = 30
-
-func (f *Feed) put(l *handover.Link, e handover.Enc) error {
-	e.Text(fieldApp, f.App)
+func (f *Feed) put(l *handover.Link, record feedRecord) error {
+	record.app = f.App
+	var e handover.Enc
+	record.Append(&e)
 	return l.Put(handover.KindEvents, e)
 }
 
 // AppOf is the Config.App of the feed that has written a record.
 func AppOf(record []byte) string {
-	for v := handover.Read(record); v.Next(); {
-		if v.Num == fieldApp {
-			return v.Text()
-		}
-	}
-	return ""
+	var saved feedRecord
+	_ = saved.Decode(record) // TakeOver reports the error
+	return saved.app
 }
 
 // Release has a node go on that nobody has succeeded.
@@ -119,74 +114,38 @@ func (f *Feed) Leave() {
 
 // TakeOver reads a record of HandOver, before Start.
 func (f *Feed) TakeOver(record []byte) error {
+	var saved feedRecord
+	if err := saved.Decode(record); err != nil {
+		return err
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var r request
-	var w left
-	v := handover.Read(record)
-	for v.Next() {
-		switch v.Num {
-		case fieldSeq:
-			f.seq = v.Uint
-		case fieldSent:
-			f.stats.Sent = v.Uint
-		case fieldRetries:
-			f.stats.Retries = v.Uint
-		case fieldBusy:
-			f.stats.Busy = v.Uint
-		case fieldDropped:
-			if err := f.takeDropped(v.Raw); err != nil {
-				return err
-			}
-		case fieldRequestID:
-			r.id = v.Text()
-		case fieldRequestEvents:
-			r.events = uint32(v.Uint)
-		case fieldRequestAt:
-			r.at = time.UnixMilli(v.Int())
-		case fieldRequestText:
-			r.text = bytes.Clone(v.Raw)
-		case fieldRequestRefused:
-			r.refused = time.UnixMilli(v.Int())
-		case fieldEventText:
-			w.text = v.Text()
-		case fieldEventAt:
-			w.at = time.UnixMilli(v.Int())
-		case fieldEventGroup:
-			w.group = true
-		default:
-			v.Skip()
-		}
+	f.seq = cmp.Or(saved.seq, f.seq)
+	f.stats.Sent += saved.sent
+	f.stats.Retries += saved.retries
+	f.stats.Busy += saved.busy
+	for _, d := range saved.dropped {
+		f.stats.Dropped[d.reason] += d.count
 	}
-	switch {
-	case r.id != "":
-		r.closed = true // it may have been sent
-		if r.refused.IsZero() {
-			f.waiting = append(f.waiting, &r)
-		} else {
-			f.aside.push(&r)
-		}
-		f.stats.Bytes += int64(len(r.text))
-		f.stats.Count(r.events, 0)
-	case w.text != "":
+	for _, r := range saved.requests {
+		f.restoreRequest(r)
+	}
+	for _, a := range saved.absences {
+		w := left{name: name{text: a.name, group: a.group}, at: a.at}
 		f.away.since[w.name] = w.at
 		f.away.order = append(f.away.order, w)
 	}
-	return v.Err
+	return nil
 }
 
-func (f *Feed) takeDropped(record []byte) error {
-	var reason string
-	d := handover.Read(record)
-	for d.Next() {
-		switch d.Num {
-		case fieldDropReason:
-			reason = d.Text()
-		case fieldDropCount:
-			f.stats.Dropped[reason] += d.Uint
-		default:
-			d.Skip()
-		}
+func (f *Feed) restoreRequest(saved requestRecord) {
+	r := &request{id: saved.id, events: saved.events, at: saved.at, text: bytes.Clone(saved.text), refused: saved.refused}
+	r.closed = true // it may have been sent
+	if r.refused.IsZero() {
+		f.waiting = append(f.waiting, r)
+	} else {
+		f.aside.push(r)
 	}
-	return d.Err
+	f.stats.Bytes += int64(len(r.text))
+	f.stats.Count(r.events, 0)
 }

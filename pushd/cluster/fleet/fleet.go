@@ -77,7 +77,7 @@ type Fleet struct {
 	lingering lingering
 	regions   regions
 	repairs   repairs
-	inherited [][]byte // records of the previous process
+	inherited [][]byte // routing records of the previous process; nil unless it has handed over its state
 }
 
 // New returns a fleet without other nodes. Call Attach before anything else.

@@ -1,18 +1,21 @@
 package fleet
 
 import (
+	"bytes"
 	"maps"
 	"slices"
 
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
-// Fields of the records for a successor process.
-const (
-	fieldRouting = iota + 1
-	fieldEmptyGroup
-	fieldEmptyGroupEnded // since handover.FormatGroupRounds
-)
+// fleetRecord is a KindFleet record.
+//
+//handover:record
+type fleetRecord struct {
+	routing     [][]byte `handover:"1"` // records of routing.Node.Export
+	emptyGroups []string `handover:"2"`
+	endedGroups []string `handover:"3"` // no longer empty groups; since handover.FormatGroupRounds
+}
 
 // TrackEmptyGroups marks the groups that stay subscribed without members as unsent, and tracks
 // their changes for SendEmptyGroups until stop is called.
@@ -40,12 +43,14 @@ func (f *Fleet) SendEmptyGroups(l *handover.Link, spend func(handover.Work)) err
 func (f *Fleet) encodeEmptyGroups(groups []string) (e handover.Enc) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, group := range groups {
+	for i, group := range groups {
+		var saved fleetRecord
 		if _, ok := f.lingering.since[group]; ok {
-			e.Text(fieldEmptyGroup, group)
+			saved.emptyGroups = groups[i : i+1]
 		} else {
-			e.Text(fieldEmptyGroupEnded, group)
+			saved.endedGroups = groups[i : i+1]
 		}
+		saved.Append(&e)
 	}
 	return e
 }
@@ -56,9 +61,7 @@ func (f *Fleet) HandOver(l *handover.Link) error {
 	f.do(func() {
 		records = append(records, nil) // says that the empty groups are complete
 		for _, state := range f.core.Export() {
-			var e handover.Enc
-			e.Bytes(fieldRouting, state)
-			records = append(records, e)
+			records = append(records, handover.Encode(&fleetRecord{routing: [][]byte{state}}))
 		}
 	})
 	for _, record := range records {
@@ -74,16 +77,18 @@ func (f *Fleet) TakeOver(record []byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.view.SetSuccessor()
-	var kept handover.Enc
-	for r := handover.Read(record); r.Next(); {
-		switch r.Num {
-		case fieldRouting:
-			kept.Bytes(fieldRouting, r.Raw)
-		case fieldEmptyGroup:
-			f.linger(r.Text())
-		case fieldEmptyGroupEnded:
-			f.lingering.remove(r.Text())
-		}
+	var saved fleetRecord
+	_ = saved.Decode(record) // the known fields are of use even so
+	for _, group := range saved.emptyGroups {
+		f.linger(group)
 	}
-	f.inherited = append(f.inherited, kept)
+	for _, group := range saved.endedGroups {
+		f.lingering.remove(group)
+	}
+	if f.inherited == nil {
+		f.inherited = [][]byte{}
+	}
+	for _, state := range saved.routing {
+		f.inherited = append(f.inherited, bytes.Clone(state))
+	}
 }

@@ -119,11 +119,7 @@ func (f *Fleet) subscribeAll() {
 		f.router.UnwatchAll()
 	}
 	for _, record := range f.inherited {
-		for r := handover.Read(record); r.Next(); {
-			if r.Num == fieldRouting {
-				_ = f.core.Import(r.Raw) // at worst a room reports its members again
-			}
-		}
+		_ = f.core.Import(record) // at worst a room reports its members again
 	}
 	f.inherited = nil
 	for group := range f.lingering.since {

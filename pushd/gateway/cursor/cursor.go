@@ -11,19 +11,21 @@ import "github.com/pushfleet/pushfleet/pushd/store"
 
 // Cursor is the state of a subscription to one user or to a connection's groups. It has 32 bytes
 // and no pointers. Its fields are exported for an upgrade, which hands them to another process.
+//
+//handover:checked
 type Cursor struct {
 	// At is the position: every message up to it was delivered or covered by a gap.
 	// Until Known, it is an upper bound for the start, or 0.
-	At     uint64
-	Came   uint64 // see store.Ask
-	want   uint64 // the newest live message that was not delivered
-	Known  bool   // else the start is the user's acknowledgement, which a fetch returns
-	Unread bool   // the store may have messages after At
+	At     uint64 `handover:"via Mail"`
+	Came   uint64 `handover:"via Mail"` // see store.Ask
+	want   uint64 `handover:"via Mail"` // the newest live message that was not delivered
+	Known  bool   `handover:"via Mail"` // else the start is the user's acknowledgement, which a fetch returns
+	Unread bool   `handover:"via Mail"` // the store may have messages after At
 
-	fetching bool
-	answered bool // the store has answered a fetch
-	stale    bool // the fetch under way is out of date
-	restored bool // see store.Ask.KnowsRestore
+	fetching bool `handover:"rebuilt"`
+	answered bool `handover:"rebuilt"` // the store has answered a fetch
+	stale    bool `handover:"rebuilt"` // the fetch under way is out of date
+	restored bool `handover:"rebuilt"` // see store.Ask.KnowsRestore
 }
 
 // Action is the caller's next step.

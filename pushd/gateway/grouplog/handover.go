@@ -8,6 +8,16 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
+// logRecord is a log for a successor process.
+//
+//handover:record
+type logRecord struct {
+	group   string   `handover:"1"`
+	removed bool     `handover:"16"` // the group has no log any more
+	base    Position `handover:"8"`  // 0 if the log has no positions yet
+	entries []uint64 `handover:"15"` // triples of a message's name, its position and its time
+}
+
 // Track starts to track changes for a successor process. All current logs count as changed.
 func (s *Set) Track() *handover.Changes {
 	s.changes.Start(s.Names)
@@ -16,24 +26,28 @@ func (s *Set) Track() *handover.Changes {
 
 // Record describes the log of a group for TakeOver, or says that there is none. Its messages are sent through out.
 func (s *Set) Record(group string, out *slab.Outgoing) (e handover.Enc) {
-	e.Text(fieldGroup, group)
+	saved := logRecord{group: group}
 	l := s.Of([]byte(group))
 	if l == nil {
-		e.Uint(fieldRemoved, 1)
-		return e
+		saved.removed = true
+	} else {
+		l.save(&saved, out)
 	}
+	saved.Append(&e)
+	return e
+}
+
+func (l *Log) save(to *logRecord, out *slab.Outgoing) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if !l.agreed {
-		return e
+		return
 	}
-	entries := make([]uint64, 0, 3*len(l.entries))
+	to.base = l.base
+	to.entries = make([]uint64, 0, 3*len(l.entries))
 	for _, entry := range l.entries {
-		entries = append(entries, out.Name(entry.msg), uint64(entry.pos), uint64(entry.at))
+		to.entries = append(to.entries, out.Name(entry.msg), uint64(entry.pos), uint64(entry.at))
 	}
-	e.Uint(fieldBase, uint64(l.base))
-	e.List(fieldEntries, entries...)
-	return e
 }
 
 // changed marks the log for the next round of a pre-copy. The caller holds l.mu.
@@ -42,39 +56,23 @@ func (l *Log) changed() { l.set.changes.Note(l.name) }
 // TakeOver replaces or removes a log as a Record says. It applies no limit, because the knobs that
 // were set on this node arrive later.
 func (s *Set) TakeOver(record []byte, in *slab.Incoming) error {
-	var group string
-	var base Position
-	var entries []uint64
-	var removed bool
-	r := handover.Read(record)
-	for r.Next() {
-		switch r.Num {
-		case fieldGroup:
-			group = r.Text()
-		case fieldRemoved:
-			removed = true
-		case fieldBase:
-			base = Position(r.Uint)
-		case fieldEntries:
-			entries = r.List(nil)
-		}
+	var saved logRecord
+	if err := saved.Decode(record); err != nil {
+		return err
 	}
-	if r.Err != nil {
-		return r.Err
-	}
-	if removed {
-		s.Drop(group)
+	if saved.removed {
+		s.Drop(saved.group)
 		return nil
 	}
-	l := s.open(group, math.MaxInt64)
+	l := s.open(saved.group, math.MaxInt64)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.interrupt()
-	if base == 0 {
+	if saved.base == 0 {
 		return nil
 	}
-	l.base, l.agreed = base, true
-	for e := range slices.Chunk(entries[:len(entries)/3*3], 3) {
+	l.base, l.agreed = saved.base, true
+	for e := range slices.Chunk(saved.entries[:len(saved.entries)/3*3], 3) {
 		msg, err := in.Ref(e[0])
 		if err != nil {
 			return err

@@ -27,7 +27,7 @@ type answer struct {
 	records [][]byte
 }
 
-// Fields of queries, answers and their messages, and of the records for a successor process.
+// Fields of queries, answers and their messages.
 const (
 	fieldGroup = iota + 1
 	fieldEpoch
@@ -43,8 +43,6 @@ const (
 	fieldLeft // ms until the ttl ends, plus 1
 	fieldClass
 	fieldTail
-	fieldEntries // triples of a message's name, its position and its time
-	fieldRemoved // the group has no log any more
 )
 
 func (q *query) encode() []byte {

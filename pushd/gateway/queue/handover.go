@@ -9,7 +9,7 @@ import (
 
 // HandOver describes a queue for another process. The queue stays as it is.
 func (s *Set) HandOver(q *Q, c *handover.Conn, out *slab.Outgoing) {
-	c.Seq, c.Sent, c.Accounted, c.HeadOff, c.Sealed = q.Seq, q.Sent, q.accounted, q.HeadOff, q.Sealed
+	q.saveFields(c)
 	if q.why != push.DropNone {
 		c.DropWhy = q.why.String()
 	}
@@ -41,7 +41,7 @@ func (s *Set) Forget(q *Q, slot uint32) {
 
 // TakeOver fills an empty queue from its description. What does not fit is dropped.
 func (s *Set) TakeOver(q *Q, slot uint32, c *handover.Conn, in *slab.Incoming, nowMS uint64) error {
-	q.Seq, q.Sent, q.accounted, q.HeadOff, q.Sealed = c.Seq, c.Sent, c.Accounted, c.HeadOff, c.Sealed
+	q.restoreFields(c)
 	if c.DropWhy != "" {
 		q.why, _ = push.ParseDropReason(c.DropWhy)
 	}
@@ -57,7 +57,7 @@ func (s *Set) TakeOver(q *Q, slot uint32, c *handover.Conn, in *slab.Incoming, n
 		}
 		s.push(q, i, Node{Msg: msg, Seq: w.Seq, Pos: w.Pos, At: w.At, Len: s.msgs.Meta(msg).Len})
 	}
-	if len(c.Windows) == 15 && s.newWindow(q, slot, nowMS) {
+	if len(c.Windows) >= 15 && s.newWindow(q, slot, nowMS) {
 		w := &s.Cols.Win[q.win]
 		*w = decay.Windows{At: c.WindowsAt}
 		for i, v := range [...]*[3]float32{&w.In, &w.Out, &w.Bytes, &w.Level, &w.Peak} {

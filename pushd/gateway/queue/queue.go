@@ -15,19 +15,21 @@ import (
 
 // Q is one connection's queue, part of its record: 40 bytes, no pointers. The
 // zero value is an empty queue.
+//
+//handover:state
 type Q struct {
-	head, tail uint32 // nodes; 0 none
-	Count      uint32 // messages waiting
-	Bytes      uint32 // their tails, in bytes
-	HeadOff    uint32 // bytes already written of the frame of the first message behind the sealed ones
-	Seq        uint32 // number of the message offered last
-	Sent       uint32 // number of the message the client heard of last, sent or in a gap
-	accounted  uint32 // Seq at the last Account
-	win        uint32 // window of this connection; 0 none yet
-	why        push.DropReason
-	Sealed     uint8 // messages at the front whose frames are encrypted and wait for the socket
-	App        uint8 // ID of the connection's application; 0 none
-	Dialect    bool  // the connection speaks a protocol.Dialect, so its messages are translated
+	head, tail uint32          `handover:"via Queue"`   // nodes; 0 none
+	Count      uint32          `handover:"rebuilt"`     // messages waiting
+	Bytes      uint32          `handover:"rebuilt"`     // their tails, in bytes
+	HeadOff    uint32          `handover:"35"`          // bytes already written of the frame of the first message behind the sealed ones
+	Seq        uint32          `handover:"32"`          // number of the message offered last
+	Sent       uint32          `handover:"33"`          // number of the message the client heard of last, sent or in a gap
+	accounted  uint32          `handover:"34"`          // Seq at the last Account
+	win        uint32          `handover:"via Windows"` // window of this connection; 0 none yet
+	why        push.DropReason `handover:"via DropWhy"`
+	Sealed     uint8           `handover:"42"`          // messages at the front whose frames are encrypted and wait for the socket
+	App        uint8           `handover:"via App"`     // ID of the connection's application; 0 none
+	Dialect    bool            `handover:"via Dialect"` // the connection speaks a protocol.Dialect, so its messages are translated
 }
 
 // firm is the number of messages at the front that can no longer be dropped:

@@ -4,6 +4,8 @@ package replay
 //
 // A client with a later position has logged in since, and its login has checked all earlier fan-outs. Without this
 // record, it could not be told from the client that is away, and would get a gap for the same fan-out at each resume.
+//
+//handover:list
 type arrival struct {
 	pos    uint32 // the newest position before the login
 	at     uint32 // 0 if there is no arrival

@@ -9,7 +9,7 @@ import (
 
 // Encode calls put with a record for each message, and then with the record of the buffer. epoch is that of the request.
 func (s *Snapshot) Encode(epoch string, put func(handover.Kind, handover.Enc)) {
-	now := uint64(s.pool.config.Clock())
+	now := s.pool.config.Clock()
 	names := make([]uint64, len(s.entries))
 	ids := make([]uint64, len(s.entries))
 	name := uint64(0)
@@ -20,28 +20,28 @@ func (s *Snapshot) Encode(epoch string, put func(handover.Kind, handover.Enc)) {
 		}
 		name++
 		names[i] = name
+		record := s.pool.config.Messages.Describe(name, entry.msg)
+		record.Clock = now
 		var e handover.Enc
-		s.pool.config.Messages.Describe(&e, name, entry.msg)
-		e.Uint(slab.FieldClock, now)
+		record.Append(&e)
 		put(handover.KindMessage, e)
 	}
+	saved := snapshotRecord{
+		user:       s.User,
+		pos:        s.pos,
+		idleAt:     s.absence.since,
+		messages:   names,
+		ids:        ids,
+		earlier:    s.earlier,
+		epoch:      epoch,
+		clock:      now,
+		sentAt:     []uint64{uint64(s.absence.sentAt) + 1},
+		connected:  !s.absence.closed,
+		incomplete: s.incomplete,
+		aliases:    saveAliases(s.aliases),
+	}
 	var e handover.Enc
-	e.Text(fieldUser, s.User)
-	e.Uint(fieldPos, uint64(s.pos))
-	e.Uint(fieldIdleAt, uint64(s.absence.since))
-	e.List(fieldMessages, names...)
-	e.List(fieldIDs, ids...)
-	e.List(fieldEarlier, s.earlier...)
-	e.Text(fieldEpoch, epoch)
-	e.Uint(fieldClock, now)
-	e.Uint(fieldSentAt, uint64(s.absence.sentAt)+1)
-	if !s.absence.closed {
-		e.Uint(fieldConnected, 1)
-	}
-	if s.incomplete {
-		e.Uint(fieldIncomplete, 1)
-	}
-	appendAliases(&e, s.aliases)
+	saved.Append(&e)
 	put(handover.KindRing, e)
 }
 
@@ -68,19 +68,13 @@ var errSnapshot = errors.New("invalid replay buffer: it is too long, or the numb
 // Take reads one record, and returns the snapshot after the last. A message that failed to decode becomes a hole.
 func (d *Decoder) Take(kind handover.Kind, data []byte) (*Snapshot, error) {
 	if kind == handover.KindMessage {
-		return nil, d.takeMessage(data, d.readOffset(data, slab.FieldClock))
+		return nil, d.takeMessage(data)
 	}
-	return d.takeBuffer(data, d.readOffset(data, fieldClock))
+	return d.takeBuffer(data)
 }
 
-func (d *Decoder) readOffset(data []byte, field int) clockOffset {
-	offset := clockOffset(d.pool.config.Clock())
-	for f := handover.Read(data); f.Next(); {
-		if f.Num == field {
-			offset -= clockOffset(f.Uint)
-		}
-	}
-	return offset
+func (d *Decoder) offsetFrom(clock uint32) clockOffset {
+	return clockOffset(d.pool.config.Clock() - clock)
 }
 
 // clockOffset is this node's clock minus the writer's clock.
@@ -94,11 +88,16 @@ func (o clockOffset) convert(at uint32) uint32 {
 	return max(1, at+uint32(o))
 }
 
-func (d *Decoder) takeMessage(data []byte, offset clockOffset) error {
-	name, msg, err := d.pool.config.Messages.Read(data)
+func (d *Decoder) takeMessage(data []byte) error {
+	var record slab.Record
+	if err := record.Decode(data); err != nil {
+		return err
+	}
+	msg, err := d.pool.config.Messages.Restore(&record)
 	if err != nil {
 		return err
 	}
+	name, offset := record.Name, d.offsetFrom(record.Clock)
 	meta := d.pool.config.Messages.Meta(msg)
 	meta.At += int64(int32(offset)) * 1e6
 	meta.Deadline = offset.convert(meta.Deadline)
@@ -111,20 +110,27 @@ func (d *Decoder) takeMessage(data []byte, offset clockOffset) error {
 	return nil
 }
 
-func (d *Decoder) takeBuffer(data []byte, offset clockOffset) (*Snapshot, error) {
+func (d *Decoder) takeBuffer(data []byte) (*Snapshot, error) {
 	defer d.Close()
-	r, err := ParseRecord(data)
-	if err != nil || len(r.names) != len(r.ids) || len(r.names) > segmentMax/2 {
+	var r snapshotRecord
+	err := r.Decode(data)
+	if err != nil || len(r.messages) != len(r.ids) || len(r.messages) > segmentMax/2 {
 		return nil, errors.Join(err, errSnapshot)
 	}
-	s := &Snapshot{User: string(r.User), pool: d.pool, pos: r.header.pos, earlier: r.earlier, incomplete: r.incomplete}
-	s.absence = absence{remote: true, closed: !r.connected, since: r.header.idleAt + uint32(offset), sentAt: offset.convert(r.sentAt)}
-	for _, a := range r.aliases {
+	offset := d.offsetFrom(r.clock)
+	var sentAt uint32
+	for _, at := range r.sentAt {
+		sentAt = latest(sentAt, uint32(at-1))
+	}
+	s := &Snapshot{User: r.user, pool: d.pool, pos: r.pos, earlier: r.earlier, incomplete: r.incomplete}
+	s.absence = absence{remote: true, closed: !r.connected, since: r.idleAt + uint32(offset), sentAt: offset.convert(sentAt)}
+	for _, saved := range r.aliases {
+		a := saved.alias()
 		a.since += uint32(offset)
 		a.sentAt = offset.convert(a.sentAt)
 		s.aliases = append(s.aliases, a)
 	}
-	for i, name := range r.names {
+	for i, name := range r.messages {
 		s.entries = append(s.entries, entry{msg: d.messages[name], id: r.ids[i]})
 		delete(d.messages, name)
 	}

@@ -83,41 +83,43 @@ func (c *Copier) send(b Buffer) {
 	if !b.isIdle() {
 		idleAt = b.shard.now() // A connection that is not handed over closes now.
 	}
-	e := &c.record
-	e.Bytes(fieldUser, c.name)
-	e.Uint(fieldPos, uint64(b.pos))
-	e.Uint(fieldBase, uint64(b.base))
-	e.Uint(fieldUsedAt, uint64(b.usedAt))
-	e.Uint(fieldIdleAt, uint64(idleAt))
+	saved := Record{
+		User:       c.name,
+		pos:        b.pos,
+		base:       b.base,
+		usedAt:     b.usedAt,
+		idleAt:     idleAt,
+		extra:      b.extra,
+		leftAt:     b.leftAt,
+		polled:     b.polled,
+		arrival:    b.shard.arrivals[b.index],
+		incomplete: b.isIncomplete(),
+		aliases:    saveAliases(b.shard.aliases[b.index]),
+	}
 	if b.extra == 0 {
-		e.List(fieldMessages, c.names...)
+		saved.messages = c.names
 	} else {
-		e.List(fieldEntries, c.names...)
+		saved.entries = c.names
 	}
-	e.Uint(fieldExtra, uint64(b.extra))
-	e.Uint(fieldLeftAt, uint64(b.leftAt))
-	e.Uint(fieldPolled, b.polled)
-	if a, ok := b.shard.arrivals[b.index]; ok {
-		e.List(fieldArrival, uint64(a.pos), uint64(a.at), a.number)
-	}
-	if b.isIncomplete() {
-		e.Uint(fieldIncomplete, 1)
-	}
-	appendAliases(e, b.shard.aliases[b.index])
 	if b.shard.pool.config.Epoch != "" {
-		e.List(fieldIDs, c.ids...)
+		saved.ids = c.ids
 	}
+	saved.Append(&c.record)
 	c.link.Add(handover.KindRing, c.record)
 }
 
 // Restore replaces the buffer's contents with a record from a Copier. idle says that the user has no connection.
 func (b Buffer) Restore(r *Record, in *slab.Incoming, idle bool) (err error) {
 	if idle {
-		b.setIdle(r.header.idleAt)
+		b.setIdle(r.idleAt)
 	}
-	entries := make([]entry, len(r.names))
+	names := r.messages
+	if r.entries != nil {
+		names = r.entries
+	}
+	entries := make([]entry, len(names))
 	defer b.shard.pool.release(entries)
-	for i, name := range r.names {
+	for i, name := range names {
 		if i < len(r.ids) {
 			entries[i].id = r.ids[i]
 		}
@@ -130,10 +132,10 @@ func (b Buffer) Restore(r *Record, in *slab.Incoming, idle bool) (err error) {
 		}
 	}
 	b.Clear()
-	b.extra = r.header.extra
+	b.extra = r.extra
 	b.pushAll(entries)
-	b.pos, b.base = r.header.pos, r.header.base
-	b.usedAt, b.leftAt, b.polled = r.header.usedAt, r.header.leftAt, r.header.polled
+	b.pos, b.base = r.pos, r.base
+	b.usedAt, b.leftAt, b.polled = r.usedAt, r.leftAt, r.polled
 	delete(b.shard.incomplete, b.index)
 	if r.incomplete {
 		b.MarkIncomplete()
@@ -142,7 +144,7 @@ func (b Buffer) Restore(r *Record, in *slab.Incoming, idle bool) (err error) {
 		b.shard.arrivals[b.index] = r.arrival
 	}
 	for _, a := range r.aliases {
-		b.addAlias(a)
+		b.addAlias(a.alias())
 	}
 	return nil
 }
@@ -153,51 +155,33 @@ func (s *Shard) Start() uint32 { return s.start }
 // RaiseStart keeps new buffers from reusing the positions of the previous process.
 func (s *Shard) RaiseStart(pos uint32) { s.start = max(s.start, pos) }
 
-// The fields of a handover.KindRouter record that hold an Activity.
-const (
-	activitySecret = iota + 2
-	activitySentAt
-	activityEmptiedAt
-	activityNumbers
-)
-
-// Encode appends the state for the next process.
-func (a *Activity) Encode(e *handover.Enc) {
-	var sentAt, emptiedAt, numbers [buckets]uint64
+// HandOver adds the state to the router's record for the next process.
+func (a *Activity) HandOver(to *handover.Router) {
+	to.Secret = a.secret[:]
 	for i := range a.buckets {
 		b := &a.buckets[i]
-		sentAt[i] = uint64(b.sentAt.Load())
-		emptiedAt[i] = uint64(b.emptiedAt.Load())
-		numbers[i] = b.number.Load()
+		to.SentAt = append(to.SentAt, uint64(b.sentAt.Load()))
+		to.EmptiedAt = append(to.EmptiedAt, uint64(b.emptiedAt.Load()))
+		to.Numbers = append(to.Numbers, b.number.Load())
 	}
-	e.List(activitySecret, a.secret[:]...)
-	e.List(activitySentAt, sentAt[:]...)
-	e.List(activityEmptiedAt, emptiedAt[:]...)
-	e.List(activityNumbers, numbers[:]...)
 }
 
-// Decode reads the current field if it is from Encode, and skips it otherwise.
-func (a *Activity) Decode(f *handover.Fields) {
-	switch f.Num {
-	case activitySecret:
-		copy(a.secret[:], f.List(nil))
-	case activitySentAt:
-		for i, at := range f.List(nil) {
-			a.buckets[i%buckets].sentAt.Store(uint32(at))
-			a.buckets[i%buckets].inherited.sentAt.Store(uint32(at))
-		}
+// TakeOver restores the state that HandOver has added.
+func (a *Activity) TakeOver(from *handover.Router) {
+	copy(a.secret[:], from.Secret)
+	for i, at := range from.SentAt {
+		a.buckets[i%buckets].sentAt.Store(uint32(at))
+		a.buckets[i%buckets].inherited.sentAt.Store(uint32(at))
+	}
+	if from.SentAt != nil {
 		a.loss.broadcastAt.Store(a.buckets[0].sentAt.Load())
-	case activityEmptiedAt:
-		for i, at := range f.List(nil) {
-			a.buckets[i%buckets].emptiedAt.Store(uint32(at))
-		}
-	case activityNumbers:
-		for i, number := range f.List(nil) {
-			a.buckets[i%buckets].number.Store(number)
-			a.buckets[i%buckets].inherited.number.Store(number)
-			a.total.Store(max(a.total.Load(), number))
-		}
-	default:
-		f.Skip()
+	}
+	for i, at := range from.EmptiedAt {
+		a.buckets[i%buckets].emptiedAt.Store(uint32(at))
+	}
+	for i, number := range from.Numbers {
+		a.buckets[i%buckets].number.Store(number)
+		a.buckets[i%buckets].inherited.number.Store(number)
+		a.total.Store(max(a.total.Load(), number))
 	}
 }

@@ -18,15 +18,13 @@ func (s *Store) Track() *handover.Changes {
 }
 
 // Record describes the value of a group for TakeOver, or says that there is none.
-func (s *Store) Record(group string) (record handover.Enc) {
+func (s *Store) Record(group string) handover.Enc {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	if e := s.groups[group]; e != nil {
 		return e.Append(nil)
 	}
-	record.Text(fieldGroup, group)
-	record.Uint(fieldRemoved, 1)
-	return record
+	return handover.Encode(&valueRecord{group: group, removed: true})
 }
 
 // TakeOver replaces or removes a value as a Record says. It evicts nothing, because the removals and

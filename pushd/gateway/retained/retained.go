@@ -91,43 +91,29 @@ func (s *Store) Evicted() uint64 { return s.evicted.Load() }
 // AddEvicted adds the count of the previous process in an upgrade.
 func (s *Store) AddEvicted(n uint64) { s.evicted.Add(n) }
 
-// Fields of a record.
-const (
-	fieldGroup = iota + 1
-	fieldTail
-	fieldStamp
-	fieldExpires // ms since 1970
-	fieldRemoved // only for a successor process
-)
+// valueRecord is a value for another node or a successor process.
+//
+//handover:record
+type valueRecord struct {
+	group   string `handover:"1"`
+	tail    []byte `handover:"2"`
+	stamp   int64  `handover:"3"`
+	expires int64  `handover:"4"` // ms since 1970
+	removed bool   `handover:"5"` // only for a successor process
+}
 
 // Append encodes a value for Merge on another node.
 func (v *Value) Append(e handover.Enc) handover.Enc {
-	e.Text(fieldGroup, v.Group)
-	e.Bytes(fieldTail, v.Tail)
-	e.Int(fieldStamp, v.Stamp)
-	e.Int(fieldExpires, v.Expires.UnixMilli())
+	saved := valueRecord{group: v.Group, tail: v.Tail, stamp: v.Stamp, expires: v.Expires.UnixMilli()}
+	saved.Append(&e)
 	return e
 }
 
 func decode(record []byte) (v Value, removed bool, err error) {
-	f := handover.Read(record)
-	for f.Next() {
-		switch f.Num {
-		case fieldGroup:
-			v.Group = f.Text()
-		case fieldTail:
-			v.Tail = append([]byte(nil), f.Raw...)
-		case fieldStamp:
-			v.Stamp = f.Int()
-		case fieldExpires:
-			v.Expires = time.UnixMilli(f.Int())
-		case fieldRemoved:
-			removed = true
-		default:
-			f.Skip()
-		}
-	}
-	return v, removed, f.Err
+	var saved valueRecord
+	err = saved.Decode(record)
+	v = Value{Group: saved.group, Tail: bytes.Clone(saved.tail), Stamp: saved.stamp, Expires: time.UnixMilli(saved.expires)}
+	return v, saved.removed, err
 }
 
 // Merge copies an encoded value, unless the store has a newer one. With equal stamps the content decides, so

@@ -4,6 +4,7 @@
 package roster
 
 import (
+	"cmp"
 	"encoding/json"
 	"maps"
 	"slices"
@@ -186,15 +187,22 @@ func (t *Table) Read(q Query) (Page, bool) {
 	return p, true
 }
 
-// Fields of a record for a successor process.
-const (
-	fieldGroup = iota + 1
-	fieldEpoch
-	fieldCrowded
-	fieldStamp
-	fieldInfo // of the next user
-	fieldUser
-)
+// listRecord is a list, or a part of one, for a successor process.
+//
+//handover:record
+type listRecord struct {
+	group   string         `handover:"1"`
+	epoch   int64          `handover:"2"`
+	stamp   int64          `handover:"4"`
+	crowded bool           `handover:"3"`
+	members []memberRecord `handover:"inline"`
+}
+
+//handover:record
+type memberRecord struct {
+	info string `handover:"5"`
+	user string `handover:"6"`
+}
 
 // recordBytes is the size at which a list continues in another record.
 const recordBytes = 32 << 10
@@ -204,13 +212,7 @@ func (t *Table) HandOver(put func(handover.Enc) error) error {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for group, l := range t.lists {
-		var e handover.Enc
-		e.Text(fieldGroup, group)
-		e.Int(fieldEpoch, l.epoch)
-		e.Int(fieldStamp, t.last)
-		if l.crowded {
-			e.Uint(fieldCrowded, 1)
-		}
+		e := handover.Encode(&listRecord{group: group, epoch: l.epoch, stamp: t.last, crowded: l.crowded})
 		head := len(e)
 		for user, m := range l.members {
 			if len(e) >= recordBytes {
@@ -219,8 +221,8 @@ func (t *Table) HandOver(put func(handover.Enc) error) error {
 				}
 				e = e[:head]
 			}
-			e.Text(fieldInfo, m.info)
-			e.Text(fieldUser, user)
+			saved := memberRecord{info: m.info, user: user}
+			saved.Append(&e)
 		}
 		if err := put(e); err != nil {
 			return err
@@ -231,27 +233,18 @@ func (t *Table) HandOver(put func(handover.Enc) error) error {
 
 // TakeOver reads a record of HandOver.
 func (t *Table) TakeOver(record []byte) error {
+	var saved listRecord
+	if err := saved.Decode(record); err != nil {
+		return err
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	l, info := &list{members: map[string]member{}}, ""
-	f := handover.Read(record)
-	for f.Next() {
-		switch f.Num {
-		case fieldGroup:
-			l = t.list(f.Text(), 0)
-		case fieldEpoch:
-			l.epoch = f.Int()
-		case fieldCrowded:
-			l.crowded = true
-		case fieldStamp:
-			t.last = max(t.last, f.Int())
-		case fieldInfo:
-			info = f.Text()
-		case fieldUser:
-			l.set(f.Text(), info)
-		default:
-			f.Skip()
-		}
+	l := t.list(saved.group, 0)
+	l.epoch = cmp.Or(saved.epoch, l.epoch)
+	l.crowded = l.crowded || saved.crowded
+	t.last = max(t.last, saved.stamp)
+	for _, m := range saved.members {
+		l.set(m.user, m.info)
 	}
-	return f.Err
+	return nil
 }

@@ -1,6 +1,8 @@
 package router
 
 import (
+	"time"
+
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -81,17 +83,13 @@ func (t *Precopy) HandOver() error {
 	}
 	r, link, start := t.r, t.link, uint32(0)
 	r.eachShard(func(s *shard) { start = max(start, s.buffers.Start()) })
-	var e handover.Enc
-	e.Uint(fieldStart, uint64(start))
-	r.Activity.Encode(&e)
-	e.Uint(fieldRetainedEvicted, r.Retained.Evicted())
-	if err := link.Put(handover.KindRouter, e); err != nil {
+	saved := handover.Router{Start: start, RetainedEvicted: r.Retained.Evicted()}
+	r.Activity.HandOver(&saved)
+	if err := link.Put(handover.KindRouter, handover.Encode(&saved)); err != nil {
 		return err
 	}
 	err := r.Rosters.HandOver(func(record handover.Enc) error {
-		var e handover.Enc
-		e.Bytes(fieldRoster, record)
-		return link.Put(handover.KindRouter, e)
+		return link.Put(handover.KindRouter, handover.Encode(&handover.Router{Roster: record}))
 	})
 	if err != nil {
 		return err
@@ -105,41 +103,26 @@ func (t *Precopy) HandOver() error {
 	return r.Presence.handOver(link)
 }
 
-// fieldStart is the first field of a KindRouter record. The next four belong to replay.Activity.
-const fieldStart = 1
-
-// Fields of a KindRouter record that release 0.2.0 skips.
-const (
-	fieldGroupLog = iota + 6
-	fieldRoster
-	fieldRetained
-	fieldRetainedEvicted // release 0.3.0 skips it too
-)
-
-// Fields of a KindOrders record.
-const (
-	fieldOrderUser         = 1
-	fieldOrderGroup        = 2
-	fieldOrderIn           = 3
-	fieldOrderUntil        = 4
-	fieldOrderStamp        = 5
-	fieldOrderVersionUntil = 6
-)
+// orderRecord is a KindOrders record.
+//
+//handover:record
+type orderRecord struct {
+	user         string    `handover:"1"`
+	group        string    `handover:"2"`
+	in           bool      `handover:"3"`
+	until        time.Time `handover:"4,ms"`
+	stamp        int64     `handover:"5"`
+	versionUntil int64     `handover:"6"` // ms since 1970; 0 stands for until
+}
 
 func (o *Orders) handOver(link *handover.Link) error {
 	o.mu.RLock()
 	defer o.mu.RUnlock()
 	for s, v := range o.versions.of {
 		order := o.find(s)
+		saved := orderRecord{user: s.user, group: s.group, in: order.in, until: order.until, stamp: v.stamp, versionUntil: v.until.UnixMilli()}
 		var e handover.Enc
-		e.Text(fieldOrderUser, s.user)
-		e.Text(fieldOrderGroup, s.group)
-		if order.in {
-			e.Uint(fieldOrderIn, 1)
-		}
-		e.Int(fieldOrderUntil, order.until.UnixMilli())
-		e.Int(fieldOrderStamp, v.stamp)
-		e.Int(fieldOrderVersionUntil, v.until.UnixMilli())
+		saved.Append(&e)
 		if err := link.Put(handover.KindOrders, e); err != nil {
 			return err
 		}
@@ -147,13 +130,15 @@ func (o *Orders) handOver(link *handover.Link) error {
 	return nil
 }
 
-// Fields of a KindGuest record.
-const (
-	fieldGuestGroup = 1
-	fieldGuestUser  = 2
-	fieldGuestLeft  = 3
-	fieldGuestInfo  = 4
-)
+// guestRecord is a KindGuest record.
+//
+//handover:record
+type guestRecord struct {
+	group string    `handover:"1"`
+	user  string    `handover:"2"`
+	info  *string   `handover:"4"`              // nil from release 0.2.0, which has neither info nor lists
+	left  time.Time `handover:"3,ms,omitempty"` // zero while the user has a connection
+}
 
 // handOver tells of whom groups know that they are there: their connections are
 // counted again by the successor.
@@ -165,13 +150,12 @@ func (p *Presence) handOver(link *handover.Link) error {
 			if !g.told {
 				continue
 			}
-			var e handover.Enc
-			e.Text(fieldGuestGroup, group)
-			e.Text(fieldGuestUser, user)
-			e.Text(fieldGuestInfo, g.toldInfo)
+			saved := guestRecord{group: group, user: user, info: &g.toldInfo}
 			if g.conns == 0 {
-				e.Int(fieldGuestLeft, g.left.UnixMilli())
+				saved.left = g.left
 			}
+			var e handover.Enc
+			saved.Append(&e)
 			if err := link.Put(handover.KindGuest, e); err != nil {
 				return err
 			}

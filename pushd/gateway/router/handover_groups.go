@@ -4,18 +4,22 @@ import "github.com/pushfleet/pushfleet/pushd/memory/handover"
 
 // groupTable is state by group that is pre-copied: the group logs or the last values.
 type groupTable struct {
-	field        int // of a KindRouter record
 	changes      *handover.Changes
-	record       func(group string) handover.Enc
+	record       func(group string) handover.Router
 	bytesPerWork int
 }
 
 // trackGroups marks all group logs and last values as unsent.
 func (t *Precopy) trackGroups() {
-	logRecord := func(group string) handover.Enc { return t.r.Logs.Record(group, t.out) }
+	logRecord := func(group string) handover.Router {
+		return handover.Router{GroupLog: t.r.Logs.Record(group, t.out)}
+	}
+	valueRecord := func(group string) handover.Router {
+		return handover.Router{Retained: t.r.Retained.Record(group)}
+	}
 	t.groups = []groupTable{
-		{fieldGroupLog, t.r.Logs.Track(), logRecord, logBytesPerWork},
-		{fieldRetained, t.r.Retained.Track(), t.r.Retained.Record, valueBytesPerWork},
+		{t.r.Logs.Track(), logRecord, logBytesPerWork},
+		{t.r.Retained.Track(), valueRecord, valueBytesPerWork},
 	}
 }
 
@@ -48,7 +52,8 @@ func (t *Precopy) sendGroups(messagesOnly bool, spend func(handover.Work)) (sent
 		for _, group := range table.changes.Take() {
 			named := t.out.Named()
 			e = e[:0]
-			e.Bytes(table.field, table.record(group))
+			record := table.record(group)
+			record.Append(&e)
 			if !messagesOnly {
 				t.link.Add(handover.KindRouter, e)
 			}

@@ -33,92 +33,59 @@ func (r *Router) TakeOver(k handover.Kind, record []byte, in *slab.Incoming) err
 	case handover.KindGuest:
 		return r.Presence.takeOver(record, r.Rosters)
 	}
-	saved, err := replay.ParseRecord(record)
-	if err != nil {
+	var saved replay.Record
+	if err := saved.Decode(record); err != nil {
 		return err
 	}
 	return r.withNewBuffer(saved.User, func(b replay.Buffer, connected bool) error { return b.Restore(&saved, in, !connected) })
 }
 
 func (r *Router) takeSelf(record []byte, in *slab.Incoming) error {
-	f := handover.Read(record)
-	for f.Next() {
-		switch f.Num {
-		case fieldStart:
-			r.eachShard(func(s *shard) { s.buffers.RaiseStart(uint32(f.Uint)) })
-		case fieldGroupLog:
-			f.Err = r.Logs.TakeOver(f.Raw, in)
-		case fieldRoster:
-			f.Err = r.Rosters.TakeOver(f.Raw)
-		case fieldRetained:
-			f.Err = r.Retained.TakeOver(f.Raw)
-		case fieldRetainedEvicted:
-			r.Retained.AddEvicted(f.Uint)
-		default:
-			r.Activity.Decode(&f)
-		}
+	var saved handover.Router
+	err := saved.Decode(record)
+	switch {
+	case err != nil:
+		return err
+	case saved.GroupLog != nil:
+		return r.Logs.TakeOver(saved.GroupLog, in)
+	case saved.Roster != nil:
+		return r.Rosters.TakeOver(saved.Roster)
+	case saved.Retained != nil:
+		return r.Retained.TakeOver(saved.Retained)
 	}
-	return f.Err
+	r.eachShard(func(s *shard) { s.buffers.RaiseStart(saved.Start) })
+	r.Retained.AddEvicted(saved.RetainedEvicted)
+	r.Activity.TakeOver(&saved)
+	return nil
 }
 
 func (o *Orders) takeOver(record []byte) error {
-	var user string
-	var was order
-	var v version
-	f := handover.Read(record)
-	for f.Next() {
-		switch f.Num {
-		case fieldOrderUser:
-			user = f.Text()
-		case fieldOrderGroup:
-			was.group = f.Text()
-		case fieldOrderIn:
-			was.in = f.Uint != 0
-		case fieldOrderUntil:
-			was.until = time.UnixMilli(f.Int())
-			v.until = was.until
-		case fieldOrderStamp:
-			v.stamp = f.Int()
-		case fieldOrderVersionUntil:
-			v.until = time.UnixMilli(f.Int())
-		default:
-			f.Skip()
-		}
+	var saved orderRecord
+	if err := saved.Decode(record); err != nil {
+		return err
 	}
-	if f.Err != nil {
-		return f.Err
+	versionUntil := saved.until
+	if saved.versionUntil != 0 {
+		versionUntil = time.UnixMilli(saved.versionUntil)
 	}
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	o.versions.set(subject{user, was.group}, v.stamp, v.until)
-	if time.Now().Before(was.until) {
-		o.users[user] = append(o.users[user], was)
+	o.versions.set(subject{saved.user, saved.group}, saved.stamp, versionUntil)
+	if time.Now().Before(saved.until) {
+		o.users[saved.user] = append(o.users[saved.user], order{group: saved.group, in: saved.in, until: saved.until})
 		o.count.Add(1)
 	}
 	return nil
 }
 
 func (p *Presence) takeOver(record []byte, lists *roster.Table) error {
-	var group, user, info string
-	listed := false    // release 0.2.0 has neither info nor lists
-	left := time.Now() // of one whose connection is not handed over
-	f := handover.Read(record)
-	for f.Next() {
-		switch f.Num {
-		case fieldGuestGroup:
-			group = f.Text()
-		case fieldGuestUser:
-			user = f.Text()
-		case fieldGuestLeft:
-			left = time.UnixMilli(f.Int())
-		case fieldGuestInfo:
-			info, listed = f.Text(), true
-		default:
-			f.Skip()
-		}
+	var saved guestRecord
+	if err := saved.Decode(record); err != nil {
+		return err
 	}
-	if f.Err != nil {
-		return f.Err
+	group, user, left := saved.group, saved.user, saved.left
+	if left.IsZero() {
+		left = time.Now() // counts if the user's connection is not handed over
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -131,8 +98,13 @@ func (p *Presence) takeOver(record []byte, lists *roster.Table) error {
 		p.groups[group][user] = g
 		p.went = append(p.went, Arrival{Group: group, User: user, Left: true, At: left.Add(leaveAfter)}) // void if the user still has a connection
 	}
-	if g.told, g.info, g.toldInfo = true, cmp.Or(info, g.info), info; !listed {
+	g.told = true
+	if saved.info == nil {
+		g.toldInfo = ""
 		lists.Apply(&message.RosterUpdate{Group: group, Silent: true, Changes: []message.MemberChange{{User: user}}}, 0)
+		return nil
 	}
+	g.info = cmp.Or(*saved.info, g.info)
+	g.toldInfo = *saved.info
 	return nil
 }

@@ -9,11 +9,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 )
 
-// Fields of a KindListener record.
-const (
-	fieldListenerAddr = 1
-)
-
 // HandOver tells a successor of all that is new since HandOverAhead. From here on
 // nothing may touch the connections until Leave or Keep says who has them. Quiesce
 // must precede it. It waits until the successor has taken all in. Call it on the loop.
@@ -28,8 +23,7 @@ func (t *Table) HandOver() error {
 		return err
 	}
 	for li, fd := range t.loop.Sockets() {
-		var e handover.Enc
-		e.Text(fieldListenerAddr, li.Addr.String())
+		e := handover.Encode(&listenerRecord{addr: li.Addr.String()})
 		if err := link.Put(handover.KindListener, e, fd); err != nil {
 			return err
 		}
@@ -54,11 +48,6 @@ func (t *Table) HandOver() error {
 	return a.hearRefused()
 }
 
-// Fields of KindGone and KindRefused records.
-const (
-	fieldSlot = 1
-)
-
 // hearRefused learns to whom this process has to say goodbye.
 func (a *precopy) hearRefused() error {
 	a.refused = map[uint32]bool{}
@@ -70,39 +59,31 @@ func (a *precopy) hearRefused() error {
 		if k != handover.KindRefused {
 			continue
 		}
-		for f := handover.Read(record); f.Next(); {
-			if f.Num == fieldSlot {
-				a.refused[uint32(f.Uint)] = true
-			}
+		var refused slotRecord
+		if err := refused.Decode(record); err != nil {
+			return err
 		}
+		a.refused[refused.slot] = true
 	}
 	return nil
 }
 
-// Fields of a KindLoop record. Package instrument has the fields from 5 on.
-const (
-	fieldLoopTotals       = 1
-	fieldLoopGenerations  = 2
-	fieldLoopListenDrops  = 3
-	fieldLoopAcceptErrors = 4
-)
-
 // handOverLoop is what the loop has beside connections.
-func (t *Table) handOverLoop() (e handover.Enc) {
+func (t *Table) handOverLoop() handover.Enc {
 	all := t.instruments.Meter.AllTotals()
 	for slot := uint32(1); slot < t.conns.High(); slot++ {
 		if t.conns.Conn(slot).State() != conn.StateFree && t.conns.TLSConns.Stays(slot) {
 			all.Closed[push.CloseDrain]++
 		}
 	}
-	var counts handover.Enc
-	stats.Counts(&counts, all.Each)
-	e.Bytes(fieldLoopTotals, counts)
-	e.List(fieldLoopGenerations, t.conns.Generations()...)
-	e.Uint(fieldLoopListenDrops, t.loop.ListenDrops())
-	e.Uint(fieldLoopAcceptErrors, t.loop.AcceptErrors)
-	t.instruments.Meter.HandOver(&e)
-	return e
+	loop := handover.Loop{
+		Totals:       stats.Counts(all.Each),
+		Generations:  t.conns.Generations(),
+		ListenDrops:  t.loop.ListenDrops(),
+		AcceptErrors: t.loop.AcceptErrors,
+	}
+	t.instruments.Meter.HandOver(&loop)
+	return handover.Encode(&loop)
 }
 
 // handOver describes a connection, without its users, groups and permissions if they
@@ -122,20 +103,12 @@ func (t *Table) handOver(slot uint32, c *conn.Conn, d *handover.Conn, out *slab.
 	t.conns.Queues.HandOver(&c.Queue, d, out)
 }
 
-// Fields of a KindDue record.
-const (
-	fieldDueSlot    = 1
-	fieldDueKind    = 2
-	fieldDueAfterMS = 3
-)
-
 // handOverDeadlines tells when something is due, in ms from now.
 func (t *Table) handOverDeadlines(link *handover.Link) error {
 	for due, after := range t.conns.Deadlines {
+		record := dueRecord{slot: due.Slot, kind: uint64(due.Kind) + 1, afterMS: uint64(after.Milliseconds())}
 		var e handover.Enc
-		e.Uint(fieldDueSlot, uint64(due.Slot))
-		e.Uint(fieldDueKind, uint64(due.Kind)+1)
-		e.Uint(fieldDueAfterMS, uint64(after.Milliseconds()))
+		record.Append(&e)
 		if err := link.Put(handover.KindDue, e); err != nil {
 			return err
 		}

@@ -142,7 +142,8 @@ func (t *Table) sendChange(a *precopy, slot uint32) handover.Work {
 	}
 	a.enc = a.enc[:0]
 	if change == conn.Removed {
-		a.enc.Uint(fieldSlot, uint64(slot))
+		gone := slotRecord{slot: slot}
+		gone.Append(&a.enc)
 		a.full = a.link.Add(handover.KindGone, a.enc)
 		return handover.WorkChange
 	}

@@ -103,9 +103,7 @@ func (t *Table) skim() error {
 // they only see their connection end.
 func (h *Inherited) refuse(link *handover.Link) {
 	for slot := range h.lost {
-		var e handover.Enc
-		e.Uint(fieldSlot, uint64(slot))
-		_ = link.Put(handover.KindRefused, e)
+		_ = link.Put(handover.KindRefused, handover.Encode(&slotRecord{slot: slot}))
 	}
 	_ = link.Say(handover.KindEnd, nil)
 }
@@ -115,44 +113,34 @@ func (h *Inherited) listener(link *handover.Link, record []byte) error {
 	if err != nil {
 		return err
 	}
-	f := handover.Read(record)
-	for f.Next() {
-		if f.Num == fieldListenerAddr {
-			at, err := netip.ParseAddrPort(f.Text())
-			if err != nil {
-				return err
-			}
-			h.sockets[at] = fd
-		}
+	var listener listenerRecord
+	if err := listener.Decode(record); err != nil {
+		return err
 	}
-	return f.Err
+	at, err := netip.ParseAddrPort(listener.addr)
+	if err != nil {
+		return err
+	}
+	h.sockets[at] = fd
+	return nil
 }
 
 func (t *Table) takeOverLoop(h *Inherited, record []byte) error {
-	var list []uint64
-	f := handover.Read(record)
-	for f.Next() {
-		switch f.Num {
-		case fieldLoopTotals:
-			if err := stats.ReadCounts(f.Raw, t.conns.Totals.Each); err != nil {
-				return err
-			}
-		case fieldLoopGenerations:
-			list = f.List(list[:0])
-			if err := t.conns.SetGenerations(list); err != nil {
-				return err
-			}
-			h.high = uint32(len(list)) + 1
-		case fieldLoopListenDrops:
-			h.drops = f.Uint
-		case fieldLoopAcceptErrors:
-			t.loop.AcceptErrors = f.Uint
-		default:
-			f.Skip()
-		}
+	var loop handover.Loop
+	if err := loop.Decode(record); err != nil {
+		return err
 	}
-	t.instruments.Meter.TakeOver(record)
-	return f.Err
+	if err := stats.ReadCounts(loop.Totals, t.conns.Totals.Each); err != nil {
+		return err
+	}
+	if err := t.conns.SetGenerations(loop.Generations); err != nil {
+		return err
+	}
+	h.high = uint32(len(loop.Generations)) + 1
+	h.drops = loop.ListenDrops
+	t.loop.AcceptErrors = loop.AcceptErrors
+	t.instruments.Meter.TakeOver(&loop)
+	return nil
 }
 
 // takeOver lets each part restore its state of a connection.
@@ -196,27 +184,19 @@ func (t *Table) secure(d *handover.Conn) bool {
 }
 
 func (t *Table) takeOverDeadline(record []byte) error {
-	var slot, kind, after uint64
-	f := handover.Read(record)
-	for f.Next() {
-		switch f.Num {
-		case fieldDueSlot:
-			slot = f.Uint
-		case fieldDueKind:
-			kind = f.Uint
-		case fieldDueAfterMS:
-			after = f.Uint
-		default:
-			f.Skip()
-		}
+	var due dueRecord
+	if err := due.Decode(record); err != nil {
+		return err
 	}
-	if kind > 0 && slot > 0 && slot < uint64(t.conns.Capacity()) {
-		if uint8(kind-1) == conn.DueReplay {
-			t.positions.InheritReplay(uint32(slot))
-		}
-		t.conns.Due(uint32(slot), uint8(kind-1), time.Duration(after)*time.Millisecond)
+	if due.kind == 0 || due.slot == 0 || int(due.slot) >= t.conns.Capacity() {
+		return nil
 	}
-	return f.Err
+	kind := uint8(due.kind - 1)
+	if kind == conn.DueReplay {
+		t.positions.InheritReplay(due.slot)
+	}
+	t.conns.Due(due.slot, kind, time.Duration(due.afterMS)*time.Millisecond)
+	return nil
 }
 
 // inherit counts what has come.
@@ -294,15 +274,16 @@ func (t *Table) takeOverAgain(d *handover.Conn, link *handover.Link, in *slab.In
 
 // takeOverEnd forgets a connection that has ended before it was ours.
 func (t *Table) takeOverEnd(record []byte) error {
-	f := handover.Read(record)
-	for f.Next() {
-		if slot := uint32(f.Uint); f.Num == fieldSlot && int(slot) < t.conns.Capacity() && t.conns.Conn(slot).State() != conn.StateFree {
-			fd := t.conns.Conn(slot).FD()
-			t.forget(slot)
-			t.loop.Abandon(fd)
-		}
+	var gone slotRecord
+	if err := gone.Decode(record); err != nil {
+		return err
 	}
-	return f.Err
+	if int(gone.slot) < t.conns.Capacity() && t.conns.Conn(gone.slot).State() != conn.StateFree {
+		fd := t.conns.Conn(gone.slot).FD()
+		t.forget(gone.slot)
+		t.loop.Abandon(fd)
+	}
+	return nil
 }
 
 // forget drops the copy of a connection, apart from its socket.

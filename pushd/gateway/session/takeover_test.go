@@ -63,7 +63,7 @@ func takeOver(t *testing.T, records ...handover.Conn) (predecessor *handover.Lin
 func TestSocketIsTakenOverRepeatedly(t *testing.T) {
 	var requests []handover.Conn
 	for gen := range uint16(6) {
-		requests = append(requests, handover.Conn{Slot: 1, Gen: 1 + gen, State: uint8(conn.StateHandshake), Socket: true, Peer: net.IPv6loopback, Port: 1})
+		requests = append(requests, handover.Conn{Slot: 1, Parts: handover.Parts{ConnGen: 1 + uint64(gen), ConnPort: 1}, State: uint8(conn.StateHandshake), Socket: true, Peer: net.IPv6loopback})
 	}
 	if _, err := takeOver(t, requests...); err != nil {
 		t.Error(err)

@@ -13,16 +13,18 @@ import (
 // during a handshake, and where crypto/tls has the records.
 func (t *Conns) Stays(slot uint32) bool { return t.Has(slot) && t.conns[slot].stage != stageOwn }
 
-// Fields of a connection's TLS state.
-const (
-	fieldKeys          = 1
-	fieldPartialRecord = 2
-	fieldUnsent        = 3
-	fieldUser          = 4
-	fieldExpires       = 5
-	fieldSuite         = 6
-	fieldResumed       = 7
-)
+// savedConn is handover.Conn.TLS.
+//
+//handover:record
+type savedConn struct {
+	keys          []byte  `handover:"1"`
+	partialRecord []byte  `handover:"2"`
+	unsent        []byte  `handover:"3"`
+	suite         uint16  `handover:"6"`
+	resumed       bool    `handover:"7"`
+	user          *string `handover:"4"` // that the client certificate names
+	expires       int64   `handover:"5"` // of that certificate, in s since 1970
+}
 
 // HandOver describes the TLS of a connection for another process, which goes on with it
 // once it was given away here; nil without TLS. The description grows old when Mark
@@ -32,26 +34,22 @@ func (t *Conns) HandOver(slot uint32) handover.Enc {
 		return nil
 	}
 	o := &t.own.conns[slot]
-	keys, _ := o.Marshal(t.keys[:0]) // an error is that there are none
-	e := &t.described
-	*e = (*e)[:0]
-	e.Bytes(fieldKeys, keys)
-	if o.part != 0 {
-		e.Bytes(fieldPartialRecord, t.Buffers.Bytes(o.part, int(o.partLen)))
-	}
 	c := &t.conns[slot]
-	if c.len > 0 {
-		e.Bytes(fieldUnsent, t.Buffers.Bytes(c.rest, int(c.off+c.len))[c.off:])
+	saved := savedConn{suite: c.suite, resumed: c.resumed}
+	saved.keys, _ = o.Marshal(t.keys[:0]) // an error is that there are none
+	if o.part != 0 {
+		saved.partialRecord = t.Buffers.Bytes(o.part, int(o.partLen))
 	}
-	e.Uint(fieldSuite, uint64(c.suite))
-	if c.resumed {
-		e.Uint(fieldResumed, 1)
+	if c.len > 0 {
+		saved.unsent = t.Buffers.Bytes(c.rest, int(c.off+c.len))[c.off:]
 	}
 	if who, ok := t.known[slot]; ok && who.err == nil {
-		e.Text(fieldUser, who.id.Users[0])
-		e.Int(fieldExpires, who.id.Expires.Unix())
+		saved.user = &who.id.Users[0]
+		saved.expires = who.id.Expires.Unix()
 	}
-	return *e
+	t.described = t.described[:0]
+	saved.Append(&t.described)
+	return t.described
 }
 
 // Mark is another number whenever HandOver would describe something else.
@@ -98,31 +96,27 @@ func (t *Conns) TakeOver(slot uint32, fd int, described []byte) error {
 	*c = conn{fd: int32(fd), stage: stageOwn, version: uint8(slices.Index(versions[:], tls.VersionTLS13))}
 	t.Server.own.Add(1)
 	o := &t.own.conns[slot]
-	who := certified{}
-	err := errors.New("the handed-over TLS state has no keys")
-	f := handover.Read(described)
-	for f.Next() {
-		switch f.Num {
-		case fieldKeys:
-			err = o.Unmarshal(f.Raw)
-		case fieldPartialRecord:
-			err = errors.Join(err, t.own.keep(o, f.Raw, true))
-		case fieldUnsent:
-			t.append(slot, f.Raw)
-		case fieldUser:
-			who.id.Users = []string{f.Text()}
-		case fieldExpires:
-			who.id.Expires = time.Unix(f.Int(), 0)
-		case fieldSuite:
-			c.suite = uint16(f.Uint)
-		case fieldResumed:
-			c.resumed = f.Uint != 0
-		default:
-			f.Skip()
-		}
+	var saved savedConn
+	if err := saved.Decode(described); err != nil {
+		return err
 	}
-	if who.id.Users != nil {
+	if saved.keys == nil {
+		return errors.New("the handed-over TLS state has no keys")
+	}
+	c.suite = saved.suite
+	c.resumed = saved.resumed
+	err := o.Unmarshal(saved.keys)
+	if saved.partialRecord != nil {
+		err = errors.Join(err, t.own.keep(o, saved.partialRecord, true))
+	}
+	if saved.unsent != nil {
+		t.append(slot, saved.unsent)
+	}
+	if saved.user != nil {
+		var who certified
+		who.id.Users = []string{*saved.user}
+		who.id.Expires = time.Unix(saved.expires, 0)
 		t.known[slot] = who
 	}
-	return errors.Join(err, f.Err)
+	return err
 }

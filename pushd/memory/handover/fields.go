@@ -6,6 +6,8 @@
 package handover
 
 import (
+	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"math"
@@ -45,6 +47,9 @@ func (e *Enc) Uint(field int, v uint64) {
 	}
 }
 
+// Bool adds the number 1 if v is set.
+func (e *Enc) Bool(field int, v bool) { e.Uint(field, codec.Bit(v)) }
+
 // Int adds a number that may be negative.
 func (e *Enc) Int(field int, v int64) { e.Uint(field, codec.Zigzag(v)) }
 
@@ -78,20 +83,16 @@ func (e *Enc) List(field int, v ...uint64) {
 
 // Floats adds numbers of 32 bits in one field.
 func (e *Enc) Floats(field int, v ...float32) {
+	if len(v) == 0 {
+		return
+	}
 	*e = protowire.AppendVarint(protowire.AppendTag(*e, protowire.Number(field), protowire.BytesType), uint64(4*len(v)))
 	for _, x := range v {
 		*e = protowire.AppendFixed32(*e, math.Float32bits(x))
 	}
 }
 
-// Fields reads a record field by field:
-//
-//	for f := Read(b); f.Next(); {
-//		switch f.Num {
-//		case fieldName: …
-//		default: f.Skip()
-//		}
-//	}
+// Fields reads a record field by field. The records of an upgrade are declared instead; see the command generate.
 type Fields struct {
 	Num  int
 	Uint uint64
@@ -135,10 +136,14 @@ func (f *Fields) fail() bool {
 }
 
 // Skip passes over a field that this build does not know, unless it must.
-func (f *Fields) Skip() {
-	if f.Num >= Must {
-		f.Err = fmt.Errorf("field %d: %w", f.Num, ErrUnknown)
+func (f *Fields) Skip() { f.Err = cmp.Or(f.Err, f.Unknown()) }
+
+// Unknown is for a field that this build does not know. It returns ErrUnknown if the field must be understood.
+func (f *Fields) Unknown() error {
+	if f.Num < Must {
+		return nil
 	}
+	return fmt.Errorf("field %d: %w", f.Num, ErrUnknown)
 }
 
 // Int is the number as Enc.Int has written it.
@@ -163,11 +168,13 @@ func (f *Fields) List(dst []uint64) []uint64 {
 	return dst
 }
 
-// Floats fills dst with the numbers of the field, as many as both have.
-func (f *Fields) Floats(dst []float32) {
-	b := f.Raw
-	for i := 0; i < len(dst) && len(b) >= 4; i++ {
-		v, n := protowire.ConsumeFixed32(b)
-		dst[i], b = math.Float32frombits(v), b[n:]
+// Fill sets dst to the numbers of the field, as many as both have.
+func (f *Fields) Fill(dst []uint64) { copy(dst, f.List(dst[:0:len(dst)])) }
+
+// Floats appends the numbers of the field to dst.
+func (f *Fields) Floats(dst []float32) []float32 {
+	for b := f.Raw; len(b) >= 4; b = b[4:] {
+		dst = append(dst, math.Float32frombits(binary.LittleEndian.Uint32(b)))
 	}
+	return dst
 }

@@ -16,23 +16,35 @@ import (
 
 var update = flag.Bool("update", false, "write testdata anew: only before a release has written this format")
 
-// full has something in every field.
+// full has something in every field of format 1.
 func full() *Conn {
-	return &Conn{Socket: true, Known: true, Slot: 4711, Gen: 3, Proto: 1, State: 3, Flags: FlagResume | FlagExpires, Why: "kicked",
-		Peer: []byte{192, 0, 2, 1}, Port: 4242, Opened: 1000, LastSeen: 90_000, ReadAt: 1001, Asked: 89_000, Expires: 3600,
-		ReadLeft: 99, Answer: 2, Beats: 1, Delivered: 12, Received: 7, BytesOut: 1 << 33, Pos: 55, Drops: 4, RTT: 1500,
+	return &Conn{Socket: true, Known: true, Slot: 4711, Proto: 1, State: 3, Flags: FlagResume | FlagExpires, Why: "kicked",
+		Parts: Parts{ConnGen: 3, ConnPort: 4242, ConnOpened: 1000, ConnExpires: 3600, PositionQueued: 55, OutputDelivered: 12,
+			HeartbeatLastSeen: 90_000, HeartbeatPongDelay: 2, HeartbeatUnanswered: 1, InputRefilledAt: 1001, InputAllowance: 99, InputReceived: 7,
+			QueueSeq: 20, QueueSent: 12, QueueAccounted: 20, QueueHeadOff: 9, QueueSealed: 1},
+		Peer: []byte{192, 0, 2, 1}, Asked: 89_000, BytesOut: 1 << 33, Drops: 4, RTT: 1500,
 		In: []byte("\x81"), Message: []byte(`{"type":`), Control: []byte("rest"), Decoder: []uint64{5, 100, 0xdeadbeef, 5, 0xc3},
 		Users: []string{"ann", "bob"}, Groups: []string{"all"}, Binds: new("shop:*\nnews"), Logins: []string{"eve"}, AnyUser: true,
-		Seq: 20, Sent: 12, Accounted: 20, HeadOff: 9, HeadLen: 140, Sealed: 1, TLS: []byte("keys"), DropWhy: "overflow",
+		HeadLen: 140, TLS: []byte("keys"), DropWhy: "overflow",
 		Queue:   []Queued{{Msg: 64, Seq: 13, Pos: 53, At: 88_000}, {Msg: 128, Seq: 20, Pos: 55, At: 89_500}},
 		Windows: []float32{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15}, WindowsAt: 89_999}
 }
 
+func TestFormat1(t *testing.T) { checkFormat(t, "testdata/conn-1.hex", full()) }
+
+func TestFormat3(t *testing.T) {
+	c := full()
+	c.HeartbeatPace, c.Request, c.Deflate, c.Guest, c.SID, c.Origins, c.Seats = 9, []byte("POST"), true, true, 77, []byte{3}, []byte("seats")
+	c.Grants = []Grant{{Subject: "ann", Users: []string{"ann"}, Groups: []string{"all"}, Binds: new("shop:*"), Logins: []string{"eve"},
+		AnyUser: true, Expires: 3600, Publishes: new(""), Info: "{}", SID: 78}, {}}
+	c.Mail = []Mail{{User: 5, At: 6, Sent: 7, Pos: 8, Known: true, Unbound: true, Marks: []Mark{{13, 4}}, Came: 3, Acked: 2}, {Unread: true}}
+	c.Client, c.Network, c.Dialect, c.App, c.Profile = "js/1", 2, true, "shop", []byte("profile")
+	checkFormat(t, "testdata/conn-3.hex", c)
+}
+
 // What a build has written each later one reads, and writes the same.
-func TestFormat1(t *testing.T) {
-	const file = "testdata/conn-1.hex"
-	var e Enc
-	full().Append(&e)
+func checkFormat(t *testing.T, file string, want *Conn) {
+	e := Encode(want)
 	if *update {
 		if err := os.WriteFile(file, []byte(hex.EncodeToString(e)+"\n"), 0o644); err != nil {
 			t.Fatal(err)
@@ -47,13 +59,13 @@ func TestFormat1(t *testing.T) {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(golden, []byte(e)); diff != "" {
-		t.Errorf("a connection is written otherwise than in format 1, which the build before may have to read:\n%s", diff)
+		t.Errorf("a connection is written otherwise than in %s, which the build before may have to read:\n%s", file, diff)
 	}
 	var c Conn
 	if err := c.Read(golden); err != nil {
 		t.Fatal(err)
 	}
-	if diff := cmp.Diff(full(), &c); diff != "" {
+	if diff := cmp.Diff(want, &c); diff != "" {
 		t.Error(diff)
 	}
 }
@@ -74,7 +86,9 @@ func TestFieldsOfALaterFormat(t *testing.T) {
 	if err := c.Read(e); !errors.Is(err, ErrUnknown) {
 		t.Errorf("a field that must be understood: %v, want ErrUnknown", err)
 	}
-	if c.Slot != 4711 || len(c.Users) != 2 {
+	e.Text(28, "after the unknown field")
+	_ = c.Read(e)
+	if c.Slot != 4711 || len(c.Users) != 2 || len(c.Groups) != 2 {
 		t.Errorf("who is closed has to be known: %+v", c)
 	}
 }

@@ -6,136 +6,70 @@ import (
 )
 
 // Intro is what a successor has to know before it builds anything.
+//
+//handover:record
 type Intro struct {
-	Format    int
-	Epoch     string // of positions in replay rings
-	Started   time.Time
-	Clock     [2]int64 // the node's clock and the machine's monotonic one at one moment, ns
-	Loops     int
-	Listeners []Listener // of clients
-	Sockets   []Socket   // of the private side
-	TLS       []TLS      // release 0.3.0 neither sends nor reads it
+	Format    int        `handover:"1"`
+	Epoch     string     `handover:"2"` // of positions in replay rings
+	Started   time.Time  `handover:"3,ns"`
+	Clock     [2]int64   `handover:"4+5"` // the node's clock and the machine's monotonic one at one moment, ns
+	Loops     int        `handover:"6"`
+	Listeners []Listener `handover:"7"` // of clients
+	Sockets   []Socket   `handover:"8"` // of the private side
+	TLS       []TLS      `handover:"9"` // release 0.3.0 neither sends nor reads it
 }
 
 // TLS describes the certificates in use for one purpose, which a successor must not replace with worse ones.
+//
+//handover:record
 type TLS struct {
-	Flag    string   // that names the certificate files
-	Leaves  [][]byte // in DER
-	ValidCA bool     // there is a list of CAs, and one of them is valid
+	Flag    string   `handover:"1"` // that names the certificate files
+	Leaves  [][]byte `handover:"2"` // in DER
+	ValidCA bool     `handover:"3"` // there is a list of CAs, and one of them is valid
 }
 
-// Fields of a TLS description.
-const (
-	tlsFlag    = 1
-	tlsLeaf    = 2
-	tlsValidCA = 3
-)
-
-func (t *TLS) encode() (e Enc) {
-	e.Text(tlsFlag, t.Flag)
-	for _, leaf := range t.Leaves {
-		e.Bytes(tlsLeaf, leaf)
-	}
-	if t.ValidCA {
-		e.Uint(tlsValidCA, 1)
-	}
-	return e
-}
-
-func readTLS(record []byte) (t TLS) {
-	for f := Read(record); f.Next(); {
-		switch f.Num {
-		case tlsFlag:
-			t.Flag = f.Text()
-		case tlsLeaf:
-			t.Leaves = append(t.Leaves, bytes.Clone(f.Raw))
-		case tlsValidCA:
-			t.ValidCA = f.Uint != 0
-		}
-	}
-	return t
-}
-
-// Listener is an address of clients: as configured, as found, and its socket if the
-// node has not made it.
+// Listener is an address for clients, and its socket if the node has not created it.
+//
+//handover:record
 type Listener struct {
-	Asked, Addr string
-	Proxy, TLS  bool
-	Inherited   bool // its descriptor comes along
-	FD          int  // here
+	Asked     string `handover:"1"` // as configured
+	Addr      string `handover:"2"` // as bound
+	Proxy     bool   `handover:"3"`
+	TLS       bool   `handover:"5"`
+	Inherited bool   `handover:"4"` // its descriptor comes along
+	FD        int    `handover:"-"` // in this process
 }
 
-// Socket is a socket of the private side by its name, with the address as configured.
+// Socket is a socket of the private side.
+//
+//handover:record
 type Socket struct {
-	Name, Asked string
-	FD          int
+	Name  string `handover:"1"`
+	Asked string `handover:"2"` // the address as configured
+	FD    int    `handover:"-"`
 }
-
-// Fields of a KindIntro record.
-const (
-	introFormat       = 1
-	introEpoch        = 2
-	introStarted      = 3
-	introNodeClock    = 4
-	introMachineClock = 5
-	introLoops        = 6
-	introListener     = 7
-	introSocket       = 8
-	introTLS          = 9
-)
-
-// Fields of a Listener.
-const (
-	listenerAsked     = 1
-	listenerAddr      = 2
-	listenerProxy     = 3
-	listenerInherited = 4
-	listenerTLS       = 5
-)
-
-// Fields of a Socket.
-const (
-	socketName  = 1
-	socketAsked = 2
-)
 
 // Say sends the introduction, with the descriptors in it.
 func (in *Intro) Say(l *Link) error {
-	var e Enc
+	in.Format = Format
 	var fds []int
-	e.Uint(introFormat, Format)
-	e.Text(introEpoch, in.Epoch)
-	e.Int(introStarted, in.Started.UnixNano())
-	e.Int(introNodeClock, in.Clock[0])
-	e.Int(introMachineClock, in.Clock[1])
-	e.Uint(introLoops, uint64(in.Loops))
-	for _, a := range in.Listeners {
-		var s Enc
-		s.Text(listenerAsked, a.Asked)
-		s.Text(listenerAddr, a.Addr)
-		if a.Proxy {
-			s.Uint(listenerProxy, 1)
-		}
-		if a.TLS {
-			s.Uint(listenerTLS, 1)
-		}
-		if a.Inherited {
-			s.Uint(listenerInherited, 1)
-			fds = append(fds, a.FD)
-		}
-		e.Bytes(introListener, s)
+	for _, fd := range in.descriptors() {
+		fds = append(fds, *fd)
 	}
-	for _, a := range in.Sockets {
-		var s Enc
-		s.Text(socketName, a.Name)
-		s.Text(socketAsked, a.Asked)
-		e.Bytes(introSocket, s)
-		fds = append(fds, a.FD)
+	return l.Say(KindIntro, Encode(in), fds...)
+}
+
+// descriptors returns the descriptors that come along, in their order.
+func (in *Intro) descriptors() (fds []*int) {
+	for i := range in.Listeners {
+		if in.Listeners[i].Inherited {
+			fds = append(fds, &in.Listeners[i].FD)
+		}
 	}
-	for _, t := range in.TLS {
-		e.Bytes(introTLS, t.encode())
+	for i := range in.Sockets {
+		fds = append(fds, &in.Sockets[i].FD)
 	}
-	return l.Say(KindIntro, e, fds...)
+	return fds
 }
 
 // Hear reads the introduction.
@@ -144,85 +78,17 @@ func (in *Intro) Hear(l *Link) error {
 	if err != nil || k != KindIntro {
 		return errMalformed
 	}
-	f := Read(record)
-	for f.Next() {
-		switch f.Num {
-		case introFormat:
-			in.Format = int(f.Uint)
-		case introEpoch:
-			in.Epoch = f.Text()
-		case introStarted:
-			in.Started = time.Unix(0, f.Int())
-		case introNodeClock:
-			in.Clock[0] = f.Int()
-		case introMachineClock:
-			in.Clock[1] = f.Int()
-		case introLoops:
-			in.Loops = int(f.Uint)
-		case introListener:
-			a := Listener{FD: -1}
-			g := Read(f.Raw)
-			for g.Next() {
-				switch g.Num {
-				case listenerAsked:
-					a.Asked = g.Text()
-				case listenerAddr:
-					a.Addr = g.Text()
-				case listenerProxy:
-					a.Proxy = g.Uint != 0
-				case listenerInherited:
-					a.Inherited = g.Uint != 0
-				case listenerTLS:
-					a.TLS = g.Uint != 0
-				}
-			}
-			if a.Inherited {
-				if a.FD, err = l.Take(); err != nil {
-					return err
-				}
-			}
-			in.Listeners = append(in.Listeners, a)
-		case introSocket:
-			var s Socket
-			g := Read(f.Raw)
-			for g.Next() {
-				switch g.Num {
-				case socketName:
-					s.Name = g.Text()
-				case socketAsked:
-					s.Asked = g.Text()
-				}
-			}
-			if s.FD, err = l.Take(); err != nil {
-				return err
-			}
-			in.Sockets = append(in.Sockets, s)
-		case introTLS:
-			in.TLS = append(in.TLS, readTLS(f.Raw))
-		default:
-			f.Skip()
+	if err := in.Decode(bytes.Clone(record)); err != nil {
+		return err
+	}
+	for i := range in.Listeners {
+		in.Listeners[i].FD = -1
+	}
+	for _, fd := range in.descriptors() {
+		*fd, err = l.Take()
+		if err != nil {
+			return err
 		}
 	}
-	return f.Err
-}
-
-// Fields of a record with one text.
-const (
-	textValue = 1
-)
-
-// Text is a record of one text.
-func Text(s string) (e Enc) {
-	e.Text(textValue, s)
-	return e
-}
-
-// TextOf reads it.
-func TextOf(record []byte) string {
-	for f := Read(record); f.Next(); {
-		if f.Num == textValue {
-			return f.Text()
-		}
-	}
-	return ""
+	return nil
 }

@@ -196,7 +196,7 @@ func (l *Link) Next() (k Kind, record []byte, err error) {
 // Fail sends the reason why this process cannot take over, and ends the link in both directions. The other process
 // then waits neither for a response nor for room to write.
 func (l *Link) Fail(reason error) {
-	_ = l.Say(KindFail, Text(reason.Error())) // the other process may be dead
+	_ = l.Say(KindFail, Encode(&Failure{Reason: reason.Error()})) // the other process may be dead
 	_ = unix.Shutdown(l.FD, unix.SHUT_RDWR)
 }
 
@@ -204,7 +204,7 @@ func (l *Link) Fail(reason error) {
 func (l *Link) Reply() (k Kind, record []byte, err error) {
 	k, record, err = l.Next()
 	if err == nil && k == KindFail {
-		err = fmt.Errorf("the new process cannot take over: %s", TextOf(record))
+		err = FailureOf(record)
 	}
 	return k, record, err
 }

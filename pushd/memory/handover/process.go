@@ -128,6 +128,6 @@ func Inherited() ([]*Link, error) {
 // Refuse tells the predecessor, if there is one, why this program does not start.
 func Refuse(links []*Link, why string) {
 	if len(links) > 0 {
-		_ = links[0].Say(KindFail, Text(strings.TrimSpace(why)))
+		_ = links[0].Say(KindFail, Encode(&Failure{Reason: strings.TrimSpace(why)}))
 	}
 }

@@ -60,20 +60,21 @@ func (o *Outgoing) run() {
 	}
 }
 
-// Fields of KindMessage and KindUnheard records.
-const (
-	fieldName     = 1
-	fieldAt       = 2
-	fieldDeadline = 3
-	fieldKey      = 4
-	fieldClass    = 5
-	fieldID       = 6
-	fieldTail     = 7
-	fieldOrigin   = 8
-	// FieldClock is reserved for the writer's clock, which is added to a record for another node.
-	FieldClock   = 9
-	fieldTransit = 10
-)
+// Record is a KindMessage record. A KindUnheard record has only the name and the ID.
+//
+//handover:record
+type Record struct {
+	Name     uint64     `handover:"1"`
+	at       int64      `handover:"2"`
+	deadline uint32     `handover:"3"`
+	key      uint32     `handover:"4"`
+	class    push.Class `handover:"5"`
+	transit  Age        `handover:"10"`
+	tail     []byte     `handover:"7"`
+	origin   Origin     `handover:"8,omitempty"`
+	id       uint32     `handover:"6"` // in a KindMessage record only in format 1
+	Clock    uint32     `handover:"9"` // of the writer, in a record for another node
+}
 
 // Name returns what a message is called on the way. Flush sends it.
 func (o *Outgoing) Name(r Ref) uint64 {
@@ -88,11 +89,12 @@ func (o *Outgoing) Name(r Ref) uint64 {
 	if atomic.LoadUint32(&meta.ID) != 0 {
 		o.ids = append(o.ids, r)
 	}
-	o.enc = o.enc[:0]
-	o.m.Describe(&o.enc, uint64(r), r)
+	record := o.m.Describe(uint64(r), r)
 	if o.reads < 2 {
-		o.enc.Uint(fieldID, uint64(meta.ID)) // which later ones are told by KindUnheard
+		record.id = meta.ID // later formats send it as KindUnheard
 	}
+	o.enc = o.enc[:0]
+	record.Append(&o.enc)
 	o.link.Add(handover.KindMessage, o.enc)
 	return uint64(r)
 }
@@ -107,19 +109,11 @@ func (o *Outgoing) Named() int {
 	return len(o.told)
 }
 
-// Describe writes a message down under a name, for Read in another process.
-func (m *Messages) Describe(e *handover.Enc, name uint64, r Ref) {
+// Describe returns the record of a message, for Restore in another process. The record refers to the message.
+func (m *Messages) Describe(name uint64, r Ref) Record {
 	meta := m.Meta(r)
-	e.Uint(fieldName, name)
-	e.Int(fieldAt, meta.At)
-	e.Uint(fieldDeadline, uint64(meta.Deadline))
-	e.Uint(fieldKey, uint64(meta.Key))
-	e.Uint(fieldClass, uint64(meta.Class))
-	e.Uint(fieldTransit, uint64(meta.Transit))
-	e.Bytes(fieldTail, m.Tail(r))
-	if at := m.Origin(r); at != (Origin{}) {
-		e.List(fieldOrigin, at.Seq, at.User)
-	}
+	return Record{Name: name, at: meta.At, deadline: meta.Deadline, key: meta.Key, class: meta.Class, transit: meta.Transit,
+		tail: m.Tail(r), origin: m.Origin(r)}
 }
 
 // Flush has what has a name sent, and does not wait for it.
@@ -160,8 +154,8 @@ func (o *Outgoing) End() error {
 	for _, r := range o.ids {
 		if id := atomic.LoadUint32(&o.m.Meta(r).ID); id != 0 {
 			o.enc = o.enc[:0]
-			o.enc.Uint(fieldName, uint64(r))
-			o.enc.Uint(fieldID, uint64(id))
+			record := Record{Name: uint64(r), id: id}
+			record.Append(&o.enc)
 			o.link.Add(handover.KindUnheard, o.enc)
 		}
 	}
@@ -227,89 +221,53 @@ func (in *Incoming) Run(link *handover.Link) error {
 }
 
 func (in *Incoming) take(record []byte) error {
-	name, r, err := in.m.Read(record)
+	var saved Record
+	if err := saved.Decode(record); err != nil {
+		return err
+	}
+	r, err := in.m.Restore(&saved)
 	if err != nil {
 		return err
 	}
 	in.mu.Lock()
-	in.refs[name] = r
+	in.refs[saved.Name] = r
 	if in.m.Meta(r).ID != 0 {
-		in.ids = append(in.ids, name)
+		in.ids = append(in.ids, saved.Name)
 	}
 	in.more.Broadcast()
 	in.mu.Unlock()
 	return nil
 }
 
-// Read makes a message of what Describe has written, and returns its name and a
-// reference that is the caller's.
-func (m *Messages) Read(record []byte) (name uint64, r Ref, err error) {
-	var meta Meta
-	var tail []byte
-	var origin []uint64
-	f := handover.Read(record)
-	for f.Next() {
-		switch f.Num {
-		case fieldName:
-			name = f.Uint
-		case fieldAt:
-			meta.At = f.Int()
-		case fieldDeadline:
-			meta.Deadline = uint32(f.Uint)
-		case fieldKey:
-			meta.Key = uint32(f.Uint)
-		case fieldClass:
-			meta.Class = push.Class(f.Uint)
-		case fieldID: // of format 1
-			meta.ID = uint32(f.Uint)
-		case fieldTail:
-			tail = f.Raw
-		case fieldOrigin:
-			origin = f.List(nil)
-			meta.Stored = len(origin) == 2
-		case fieldTransit:
-			meta.Transit = Age(f.Uint)
-		default:
-			f.Skip()
-		}
-	}
-	if f.Err != nil {
-		return 0, 0, f.Err
-	}
-	r, room, ok := m.make(len(tail), meta)
+// Restore creates the message of a record, and returns a reference that is the caller's.
+func (m *Messages) Restore(saved *Record) (Ref, error) {
+	meta := Meta{At: saved.at, Deadline: saved.deadline, Key: saved.key, Class: saved.class, Transit: saved.transit,
+		ID: saved.id, Stored: saved.origin != Origin{}}
+	r, tail, ok := m.make(len(saved.tail), meta)
 	if !ok {
-		return 0, 0, errors.New("not enough memory for a message in the handover")
+		return 0, errors.New("not enough memory for a message in the handover")
 	}
-	copy(room, tail)
+	copy(tail, saved.tail)
 	if meta.Stored {
-		m.setOrigin(r, Origin{origin[0], origin[1]})
+		m.setOrigin(r, saved.origin)
 	}
-	return name, r, nil
+	return r, nil
 }
 
 // unheard hears of a message that no connection has had yet. Until it does nobody
 // misses those that were given up meanwhile.
 func (in *Incoming) unheard(record []byte) error {
-	var name uint64
-	var id uint32
-	f := handover.Read(record)
-	for f.Next() {
-		switch f.Num {
-		case fieldName:
-			name = f.Uint
-		case fieldID:
-			id = uint32(f.Uint)
-		default:
-			f.Skip()
-		}
+	var saved Record
+	if err := saved.Decode(record); err != nil {
+		return err
 	}
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	if r, ok := in.refs[name]; ok {
-		atomic.StoreUint32(&in.m.Meta(r).ID, id)
-		in.ids = append(in.ids, name)
+	if r, ok := in.refs[saved.Name]; ok {
+		atomic.StoreUint32(&in.m.Meta(r).ID, saved.id)
+		in.ids = append(in.ids, saved.Name)
 	}
-	return f.Err
+	return nil
 }
 
 // Ref waits for a message by its name and returns a reference that is the caller's.

@@ -26,6 +26,8 @@ type Meta struct {
 const metaSize = int(unsafe.Sizeof(Meta{}))
 
 // Origin is where a Stored message lies in the inbox. It is kept behind the tail.
+//
+//handover:list
 type Origin struct {
 	Seq  uint64 // its position there
 	User uint64 // hash of the name of its receiver

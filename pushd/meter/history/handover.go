@@ -11,14 +11,16 @@ import (
 // ignores the history of another version.
 const format = 1
 
-// The fields of a handover.KindHistory record, which holds one chunk.
-const (
-	fieldFormat = iota + 1
-	fieldList
-	fieldSince // the list is complete from this time on, with this chunk and all later ones
-	fieldLast
-	fieldEntries
-)
+// chunkRecord is a handover.KindHistory record.
+//
+//handover:record
+type chunkRecord struct {
+	format  uint64 `handover:"1"`
+	list    uint64 `handover:"2"`
+	since   int64  `handover:"3"` // the list is complete from this time on, with this chunk and all later ones
+	last    int64  `handover:"4"`
+	entries []byte `handover:"5"`
+}
 
 // HandOver gives say a record for each chunk, failures before successes and newest first. It stops
 // at the first error.
@@ -37,14 +39,11 @@ func (l *Log) HandOver(say func(handover.Enc) error) (err error) {
 				since = max(since, older.last)
 			}
 			var e handover.Enc
-			e.Uint(fieldFormat, format)
-			e.Uint(fieldList, uint64(of))
-			e.Int(fieldSince, since)
-			e.Int(fieldLast, c.last)
 			l.mu.Lock()
 			intact := s.first+i >= l.lists[of].first && l.memory != nil
 			if intact {
-				e.Bytes(fieldEntries, l.memory[c.offset:c.offset+c.used])
+				saved := chunkRecord{format: format, list: uint64(of), since: since, last: c.last, entries: l.memory[c.offset : c.offset+c.used]}
+				saved.Append(&e)
 			}
 			l.mu.Unlock()
 			if !intact {
@@ -59,36 +58,20 @@ func (l *Log) HandOver(say func(handover.Enc) error) (err error) {
 // TakeOver puts a record of the previous process in front of the log's entries. From the first
 // record that is malformed or does not fit, the rest is ignored, so that the history has no hole.
 func (l *Log) TakeOver(record []byte) {
-	var version, of uint64
-	var since, last int64
-	var entries []byte
-	f := handover.Read(record)
-	for f.Next() {
-		switch f.Num {
-		case fieldFormat:
-			version = f.Uint
-		case fieldList:
-			of = f.Uint
-		case fieldSince:
-			since = f.Int()
-		case fieldLast:
-			last = f.Int()
-		case fieldEntries:
-			entries = f.Raw
-		default:
-			f.Skip()
-		}
-	}
-	good := f.Err == nil && version == format && of <= failures && wellFormed(entries)
+	var saved chunkRecord
+	err := saved.Decode(record)
+	good := err == nil && saved.format == format && saved.list <= failures && wellFormed(saved.entries)
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.sealed = l.sealed || !good || l.used() >= l.limit; l.sealed {
+	l.sealed = l.sealed || !good || l.used() >= l.limit
+	if l.sealed {
 		return
 	}
-	s := &l.lists[of]
-	if s.since = since; len(entries) > 0 {
-		c := chunk{offset: l.take(), used: len(entries), last: last}
-		copy(l.memory[c.offset:], entries)
+	s := &l.lists[saved.list]
+	s.since = saved.since
+	if len(saved.entries) > 0 {
+		c := chunk{offset: l.take(), used: len(saved.entries), last: saved.last}
+		copy(l.memory[c.offset:], saved.entries)
 		s.chunks = slices.Insert(s.chunks, 0, c)
 		s.first--
 	}

@@ -202,8 +202,8 @@ func FuzzTakeOver(f *testing.F) {
 	f.Fuzz(func(t *testing.T, entries []byte) {
 		r := newRig(t)
 		var e handover.Enc
-		e.Uint(fieldFormat, format)
-		e.Bytes(fieldEntries, entries)
+		saved := chunkRecord{format: format, entries: entries}
+		saved.Append(&e)
 		r.TakeOver(e)
 		r.TakeOver(entries)
 		if got := r.find(query{User: "u"}); !wellFormed(entries) && len(got.Events) > 0 {

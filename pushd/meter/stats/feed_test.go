@@ -46,7 +46,8 @@ func TestFeedAccountsForEveryClose(t *testing.T) {
 
 func TestClaimedUserIsHandedOverAndErased(t *testing.T) {
 	var record handover.Enc
-	(&ClosedConn{Reason: push.CloseAuth, Refused: true, ClaimedUser: "ann"}).append(&record)
+	saved := (&ClosedConn{Reason: push.CloseAuth, Refused: true, ClaimedUser: "ann"}).record()
+	saved.Append(&record)
 	c := NewClosed(8)
 	err := c.TakeOver(record)
 	if rows := c.List(push.CloseAuth, 0); err != nil || !rows[0].Refused || rows[0].ClaimedUser != "ann" {

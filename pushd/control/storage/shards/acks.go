@@ -20,9 +20,7 @@ func (s *Store) FlushAcks(ctx context.Context) {
 func (s *Store) handOverAcks(l *handover.Link) error {
 	for _, shard := range s.Layout().shards {
 		for user, seq := range shard.PendingAcks() {
-			var e handover.Enc
-			e.Text(fieldAckUser, user)
-			e.Uint(fieldAck, seq)
+			e := handover.Encode(&ackRecord{user: user, position: seq})
 			if err := l.Put(handover.KindInbox, e); err != nil {
 				return err
 			}

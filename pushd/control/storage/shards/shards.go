@@ -193,44 +193,58 @@ func (s *Store) Preflight(values map[string]string) error {
 	return errors.Join(errs...)
 }
 
-// Fields of the record for a successor process.
-const (
-	fieldMain  = 1
-	fieldAdded = 2 // once per shard, which the position identifies
+// storeRecord is a KindInbox record. A position identifies its shard.
+//
+//handover:record
+type storeRecord struct {
+	main  uint64      `handover:"1"`          // the position up to which the first shard was delivered
+	added []uint64    `handover:"2,repeated"` // the same for the other shards
+	acks  []ackRecord `handover:"inline"`
+}
 
-	fieldAckUser = 3 // of the next fieldAck
-	fieldAck     = 4
-)
+// ackRecord is a pending acknowledgement.
+//
+//handover:record
+type ackRecord struct {
+	user     string `handover:"3"`
+	position uint64 `handover:"4"`
+}
 
 // HandOver sends a successor the positions up to which messages were delivered, and the pending acknowledgements.
 func (s *Store) HandOver(l *handover.Link) error {
-	var e handover.Enc
-	e.Uint(fieldMain, s.Last())
+	saved := storeRecord{main: s.Last()}
 	for _, added := range s.Layout().shards[1:] {
-		if last := added.Last(); last != 0 {
-			e.Uint(fieldAdded, last)
-		}
+		saved.added = append(saved.added, added.Last())
 	}
-	return errors.Join(l.Put(handover.KindInbox, e), s.handOverAcks(l))
+	return errors.Join(l.Put(handover.KindInbox, handover.Encode(&saved)), s.handOverAcks(l))
 }
+
+var errShardAdded = errors.New("a store shard was added during the upgrade: upgrade again")
 
 // TakeOver reads a record of HandOver.
 func (s *Store) TakeOver(record []byte) error {
-	f, l := handover.Read(record), s.Layout()
-	var user string
-	for f.Next() {
-		switch of := store.ShardOf(f.Uint); {
-		case f.Num == fieldAckUser:
-			user = f.Text()
-		case f.Num != fieldMain && f.Num != fieldAdded && f.Num != fieldAck:
-			f.Skip()
-		case int(of) >= l.Len():
-			return errors.New("a store shard was added during the upgrade: upgrade again")
-		case f.Num == fieldAck:
-			l.shards[of].InheritAck(user, f.Uint)
-		default:
-			l.shards[of].ContinueAfter(f.Uint)
+	var saved storeRecord
+	if err := saved.Decode(record); err != nil {
+		return err
+	}
+	l := s.Layout()
+	for _, last := range append([]uint64{saved.main}, saved.added...) {
+		of := store.ShardOf(last)
+		if int(of) >= l.Len() {
+			return errShardAdded
+		}
+		if last != 0 {
+			l.shards[of].ContinueAfter(last)
 		}
 	}
-	return f.Err
+	for _, ack := range saved.acks {
+		of := store.ShardOf(ack.position)
+		if int(of) >= l.Len() {
+			return errShardAdded
+		}
+		if ack.position != 0 {
+			l.shards[of].InheritAck(ack.user, ack.position)
+		}
+	}
+	return nil
 }

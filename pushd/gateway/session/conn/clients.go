@@ -12,12 +12,17 @@ type Client struct {
 	Network push.Network
 }
 
+//handover:checked
+type clientRef struct {
+	id uint16 `handover:"via Client"` // an index of clients.entries, plus 1; 0 is the zero Client
+}
+
 // clientsMax limits the different clients of a loop's open connections. Further ones get the name "(other)".
 const clientsMax = 4096
 
 // clients stores each different Client once, so that a connection needs only 2 bytes.
 type clients struct {
-	of      []uint16 // by slot: an index of entries, plus 1; 0 is the zero Client
+	of      []clientRef // by slot
 	entries []clientEntry
 	ids     map[Client]uint16
 	free    []uint16
@@ -30,7 +35,7 @@ type clientEntry struct {
 
 // Client returns the value of SetClient.
 func (r *Records) Client(slot uint32) Client {
-	id := r.clients.of[slot]
+	id := r.clients.of[slot].id
 	if id == 0 {
 		return Client{}
 	}
@@ -41,8 +46,8 @@ func (r *Records) Client(slot uint32) Client {
 func (r *Records) SetClient(slot uint32, c Client) {
 	t := &r.clients
 	id := t.acquire(c)
-	t.release(t.of[slot])
-	t.of[slot] = id
+	t.release(t.of[slot].id)
+	t.of[slot].id = id
 }
 
 func (t *clients) acquire(c Client) uint16 {

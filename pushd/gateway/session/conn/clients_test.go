@@ -7,7 +7,7 @@ import (
 
 func TestClientNamesAreLimitedAndFreed(t *testing.T) {
 	const n = clientsMax + 10
-	r := &Records{clients: clients{of: make([]uint16, n), ids: map[Client]uint16{}}}
+	r := &Records{clients: clients{of: make([]clientRef, n), ids: map[Client]uint16{}}}
 	for _, prefix := range []string{"a", "b"} {
 		for slot := range n {
 			r.SetClient(uint32(slot), Client{Name: prefix + strconv.Itoa(slot)})

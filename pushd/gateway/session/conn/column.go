@@ -16,7 +16,7 @@ func (c column) at(slot uint32) []byte { return c.bytes[int(slot)*c.size:][:c.si
 
 // NewColumn returns per-connection state that only the caller can reach, indexed by slot. T must not contain
 // pointers. An element is zero when its connection opens. If it changes during the pre-copy of an upgrade, the
-// connection is sent again.
+// connection is sent again. T needs the directive handover:state; see pushd/memory/handover/generate.
 func NewColumn[T any](r *Records) []T {
 	elements := slab.Take[T](r.mapping, int64(len(r.conns)))
 	size := int(unsafe.Sizeof(elements[0]))

@@ -62,22 +62,24 @@ const (
 )
 
 // Conn is the state of a connection that all parts need. It has 76 bytes and no pointers. Only its loop writes it.
+//
+//handover:state
 type Conn struct {
-	fd    int32
-	flags Flag
-	gen   uint16
-	port  uint16
-	state State
-	proto push.Proto
+	fd    int32      `handover:"via Socket"`
+	flags Flag       `handover:"via Flags"`
+	gen   uint16     `handover:"2"`
+	port  uint16     `handover:"8"`
+	state State      `handover:"via State"`
+	proto push.Proto `handover:"via Proto"`
 
-	Why    push.CloseReason // set once the node has decided to close the connection
-	Queue  queue.Q          // for the methods of queue.Set
-	Users  router.Link      // for the methods of router.Router; only package members changes it
-	Groups router.GLink     // for the methods of router.Members; only package members changes it
+	Why    push.CloseReason `handover:"via Why"`    // set once the node has decided to close the connection
+	Queue  queue.Q          `handover:"via Queue"`  // for the methods of queue.Set
+	Users  router.Link      `handover:"via Users"`  // for the methods of router.Router; only package members changes it
+	Groups router.GLink     `handover:"via Groups"` // for the methods of router.Members; only package members changes it
 
-	opened  uint32  // ms clock
-	expires uint32  // seconds of the clock at which the earliest token expires
-	peer    [4]byte // an IPv4 address, or a slab.Ref to 16 bytes
+	opened  uint32  `handover:"9"`        // ms clock
+	expires uint32  `handover:"13"`       // seconds of the clock at which the earliest token expires
+	peer    [4]byte `handover:"via Peer"` // an IPv4 address, or a slab.Ref to 16 bytes
 }
 
 // FD returns the socket.

@@ -30,11 +30,9 @@ var handedFlags = [...]struct {
 func (r *Records) HandOver(slot uint32, d *handover.Conn) {
 	c := &r.conns[slot]
 	d.Slot = slot
-	d.Gen = c.gen
+	c.saveFields(d)
 	d.Proto = uint8(c.proto)
 	d.State = uint8(c.state)
-	d.Opened = c.opened
-	d.Expires = c.expires
 	d.Drops = r.Cols.Drops[slot]
 	d.RTT = r.Cols.RTT[slot]
 	d.Guest = c.Is(FlagGuest)
@@ -53,7 +51,6 @@ func (r *Records) HandOver(slot uint32, d *handover.Conn) {
 	}
 	client := r.Client(slot)
 	d.Client, d.Network = client.Name, uint8(client.Network)
-	d.Port = c.port
 	d.Peer = c.peer[:]
 	if c.Is(flagPeer6) {
 		d.Peer = r.PeerOf(c).Addr().AsSlice()
@@ -74,7 +71,8 @@ func (r *Records) TakeOver(d *handover.Conn, fd int) error {
 		return fmt.Errorf("the handover has an invalid record for connection %d of loop %d", slot, r.Loop.Index)
 	}
 	c := &r.conns[slot]
-	*c = Conn{fd: int32(fd), Users: c.Users, Groups: c.Groups, gen: d.Gen, proto: push.Proto(d.Proto), opened: d.Opened, expires: d.Expires}
+	*c = Conn{fd: int32(fd), Users: c.Users, Groups: c.Groups, proto: push.Proto(d.Proto)}
+	c.restoreFields(d)
 	for _, f := range handedFlags {
 		if d.Flags&f.there != 0 {
 			c.Set(f.here)
@@ -90,7 +88,7 @@ func (r *Records) TakeOver(d *handover.Conn, fd int) error {
 	c.Why, _ = push.ParseCloseReason(cmp.Or(d.Why, push.CloseNone.String()))
 	c.Queue.Dialect = d.Dialect
 	ip, _ := netip.AddrFromSlice(d.Peer)
-	r.SetPeer(slot, c, netip.AddrPortFrom(ip, d.Port))
+	r.SetPeer(slot, c, netip.AddrPortFrom(ip, c.port))
 	r.SetProfile(slot, d.Profile)
 	r.SetClient(slot, Client{Name: d.Client, Network: min(push.Network(d.Network), push.NetworkOther)})
 	r.Cols.SetDrops(slot, d.Drops)

@@ -69,7 +69,7 @@ func New(node *Shared, loop *reactor.Loop, capacity int, decrypted func(uint32, 
 	if err != nil {
 		return nil, err
 	}
-	r.clients = clients{of: NewColumn[uint16](r), ids: map[Client]uint16{}}
+	r.clients = clients{of: NewColumn[clientRef](r), ids: map[Client]uint16{}}
 	r.Buffers, err = slab.NewBlocks(fmt.Sprintf("buffers-%d", loop.Index), bufferSpace)
 	if err != nil {
 		return nil, err

@@ -29,10 +29,12 @@ const (
 const retryInterval = 200 * time.Millisecond
 
 // waitingLogin is a login whose request is complete, but cannot be answered yet.
+//
+//handover:checked
 type waitingLogin struct {
-	state loginState
-	since uint32        // ms clock at which the wait began; never 0
-	id    auth.Identity // from awaitingOpen on
+	state loginState    `handover:"rebuilt"`
+	since uint32        `handover:"via Asked"` // ms clock at which the wait began; never 0
+	id    auth.Identity `handover:"rebuilt"`   // from awaitingOpen on
 }
 
 func (h *Handshakes) stateOf(slot uint32, c *conn.Conn) loginState {

@@ -6,12 +6,14 @@ import (
 )
 
 // state is the heartbeat of one connection. It has 12 bytes.
+//
+//handover:state
 type state struct {
-	lastSeen   uint32 // ms clock of the last activity
-	pingedAt   uint32 // ms clock of the oldest ping without a pong, or 0
-	pongDelay  uint16 // of the last pong, in pongDelayUnit
-	unanswered uint8  // pings since the last input
-	pace       pace
+	lastSeen   uint32 `handover:"10"`        // ms clock of the last activity
+	pingedAt   uint32 `handover:"via Asked"` // ms clock of the oldest ping without a pong, or 0
+	pongDelay  uint16 `handover:"15"`        // of the last pong, in pongDelayUnit
+	unanswered uint8  `handover:"16"`        // pings since the last input
+	pace       pace   `handover:"46"`
 }
 
 // pongDelayUnit is in ms.
@@ -42,10 +44,7 @@ func (h *Heartbeat) LateBy(slot uint32) uint32 {
 // HandOver describes the heartbeat of a connection for the successor of an upgrade.
 func (h *Heartbeat) HandOver(slot uint32, c *conn.Conn, d *handover.Conn) {
 	s := &h.states[slot]
-	d.LastSeen = s.lastSeen
-	d.Answer = s.pongDelay
-	d.Beats = s.unanswered
-	d.Pace = uint8(s.pace)
+	s.saveFields(d)
 	if !c.Unfinished() { // otherwise the field belongs to the handshake
 		d.Asked = s.pingedAt
 	}
@@ -54,7 +53,8 @@ func (h *Heartbeat) HandOver(slot uint32, c *conn.Conn, d *handover.Conn) {
 // TakeOver restores the state that HandOver has described.
 func (h *Heartbeat) TakeOver(c *conn.Conn, d *handover.Conn) {
 	s := &h.states[d.Slot]
-	*s = state{lastSeen: d.LastSeen, pongDelay: d.Answer, unanswered: d.Beats, pace: pace(d.Pace)}
+	*s = state{}
+	s.restoreFields(d)
 	if !c.Unfinished() {
 		s.pingedAt = d.Asked
 	}

@@ -9,15 +9,17 @@ import (
 )
 
 // state is the input state of one connection. It has 40 bytes.
+//
+//handover:state
 type state struct {
-	decoder    ws.Decoder
-	rest       slab.Ref // bytes that cannot be decoded yet
-	restLen    uint16
-	allowance  uint16   // messages that the client may send now
-	refilledAt uint32   // ms clock of the last increase of allowance
-	message    slab.Ref // the fragments of an incomplete message
-	messageLen uint32   // on a closing connection without a message: the bytes received since the close
-	received   uint32   // messages
+	decoder    ws.Decoder `handover:"via Decoder"`
+	rest       slab.Ref   `handover:"via In"` // bytes that cannot be decoded yet
+	restLen    uint16     `handover:"via In"`
+	allowance  uint16     `handover:"14"`          // messages that the client may send now
+	refilledAt uint32     `handover:"11"`          // ms clock of the last increase of allowance
+	message    slab.Ref   `handover:"via Message"` // the fragments of an incomplete message
+	messageLen uint32     `handover:"via Message"` // on a closing connection without a message: the bytes received since the close
+	received   uint32     `handover:"18"`          // messages
 }
 
 // Received returns the number of messages that a client has sent.
@@ -42,9 +44,7 @@ func (in *Reader) Quiesce() { in.commands.responses.refuseAll() }
 // HandOver describes the input state of a connection for the successor of an upgrade.
 func (in *Reader) HandOver(slot uint32, d *handover.Conn) {
 	s := &in.states[slot]
-	d.ReadAt = s.refilledAt
-	d.ReadLeft = s.allowance
-	d.Received = s.received
+	s.saveFields(d)
 	d.Message = in.pending(slot)
 	if s.rest != 0 {
 		d.In = in.conns.Buffers.Bytes(s.rest, int(s.restLen))
@@ -65,8 +65,8 @@ func (in *Reader) TakeOver(d *handover.Conn) error {
 	*s = state{
 		rest: rest, restLen: uint16(len(d.In)),
 		message: message, messageLen: uint32(len(d.Message)),
-		allowance: d.ReadLeft, refilledAt: d.ReadAt, received: d.Received,
 	}
+	s.restoreFields(d)
 	if len(d.Decoder) == 5 {
 		s.decoder.Resume([5]uint64(d.Decoder))
 	}

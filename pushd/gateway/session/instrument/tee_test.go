@@ -90,7 +90,7 @@ func TestThePaceOfReadingIsMirrored(t *testing.T) {
 	r.Eventually("drained", func() bool {
 		return r.Conns.Totals.Queued == 0 && r.Conns.Queues.Messages == 0 && !r.Conns.Conn(1).Is(conn.FlagBlocked)
 	})
-	r.Do(func() { n = int(r.State(1).Delivered) })
+	r.Do(func() { n = int(r.State(1).OutputDelivered) })
 	m := end()
 	blocked := slices.IndexFunc(m.outs, func(o teewire.Out) bool { return o.Blocked && o.Queued > 0 })
 	last := m.outs[len(m.outs)-1]

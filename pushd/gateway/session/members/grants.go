@@ -17,17 +17,19 @@ import (
 //
 // Most connections have one token and one user, and neither info nor the right to publish. No grant is stored for them: grantsOf
 // derives it from the record, the user, the binds and sid claims and the origins of the memberships.
+//
+//handover:checked
 type grant struct {
-	subject   string
-	users     []string // logged in with this token
-	groups    []string // the claim, whether the connection is in them or not
-	binds     patterns
-	publishes patterns
-	info      string // of the subject
-	logins    []string
-	anyLogin  bool
-	sid       push.Login
-	expires   uint32 // s of the clock, or never
+	subject   string     `handover:"via Grants"`
+	users     []string   `handover:"via Grants"` // logged in with this token
+	groups    []string   `handover:"via Grants"` // the claim, whether the connection is in them or not
+	binds     patterns   `handover:"via Grants"`
+	publishes patterns   `handover:"via Grants"`
+	info      string     `handover:"via Grants"` // of the subject
+	logins    []string   `handover:"via Grants"`
+	anyLogin  bool       `handover:"via Grants"`
+	sid       push.Login `handover:"via Grants"`
+	expires   uint32     `handover:"via Grants"` // s of the clock, or never
 }
 
 // patterns is a binds claim, one pattern a line, interned because most tokens have the same.

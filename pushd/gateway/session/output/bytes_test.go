@@ -94,8 +94,8 @@ func tight(t *testing.T, p push.Proto, seed uint64) {
 	r.Eventually("nothing waits", func() bool { return r.Conns.Conn(1).Queue.Count == 0 && !r.Out.HasControl(1) })
 	r.Do(func() {
 		conn := r.State(1)
-		if int(conn.Delivered) != len(list) || r.Conns.Totals.WouldWait == 0 {
-			t.Errorf("%d delivered of %d, the socket was full %d times", conn.Delivered, len(list), r.Conns.Totals.WouldWait)
+		if int(conn.OutputDelivered) != len(list) || r.Conns.Totals.WouldWait == 0 {
+			t.Errorf("%d delivered of %d, the socket was full %d times", conn.OutputDelivered, len(list), r.Conns.Totals.WouldWait)
 		}
 	})
 }

@@ -12,7 +12,7 @@ import (
 
 // HandOver describes the output state of a connection for the successor of an upgrade.
 func (o *Writer) HandOver(slot uint32, c *conn.Conn, d *handover.Conn) {
-	d.Delivered = o.states[slot].delivered
+	o.states[slot].saveFields(d)
 	d.BytesOut = o.states[slot].bytesOut()
 	if o.HasControl(slot) {
 		d.Control = o.unsentControl(slot)
@@ -29,7 +29,8 @@ func (o *Writer) TakeOver(d *handover.Conn) error {
 		return errors.New("not enough memory to restore unsent control frames")
 	}
 	s := &o.states[d.Slot]
-	*s = state{control: control, controlLen: uint32(len(d.Control)), delivered: d.Delivered}
+	*s = state{control: control, controlLen: uint32(len(d.Control))}
+	s.restoreFields(d)
 	s.setBytesOut(d.BytesOut)
 	return nil
 }
@@ -69,7 +70,7 @@ func (o *Writer) SameFrame(d *handover.Conn) bool {
 		f.Owner = 0
 		o.begun[d.Slot] = f.Position()
 	}
-	return d.HeadOff == 0 || n != nil && d.HeadLen == o.frameLen(d.Slot, c, n)
+	return d.QueueHeadOff == 0 || n != nil && d.HeadLen == o.frameLen(d.Slot, c, n)
 }
 
 // partly is the message whose frame is partly written, behind those that TLS has

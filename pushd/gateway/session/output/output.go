@@ -47,11 +47,13 @@ type Writer struct {
 }
 
 // state is the output state of one connection. It has 20 bytes.
+//
+//handover:state
 type state struct {
-	control    slab.Ref // control frames that wait for the socket
-	controlLen uint32
-	delivered  uint32
-	bytes      [8]byte // a uint64, which as such would need padding
+	control    slab.Ref `handover:"via Control"` // control frames that wait for the socket
+	controlLen uint32   `handover:"via Control"`
+	delivered  uint32   `handover:"17"`
+	bytes      [8]byte  `handover:"via BytesOut"` // a uint64, which as such would need padding
 }
 
 func (s *state) bytesOut() uint64 { return binary.NativeEndian.Uint64(s.bytes[:]) }

@@ -56,29 +56,29 @@ func (t *Tracker) isReplaying(slot uint32) bool { return len(t.replaying) > 0 &&
 
 // bufferPosition returns the position of the last queued message, without the parts for the store.
 func (t *Tracker) bufferPosition(slot uint32) string {
-	return string(wire.Pos{Epoch: t.node.Epoch, N: t.queued[slot]}.Append(nil))
+	return string(wire.Pos{Epoch: t.node.Epoch, N: t.states[slot].queued}.Append(nil))
 }
 
 // advance moves a connection to the position of a live message, and reports whether the message is new. It first
 // queues earlier messages that have not arrived, because a publisher is late or the loop queue was full.
 func (t *Tracker) advance(slot uint32, c *conn.Conn, pos uint32) bool {
-	switch cursor.Live(int64(int32(pos-t.queued[slot])), false) {
+	switch cursor.Live(int64(int32(pos-t.states[slot].queued)), false) {
 	case cursor.None:
 		return false
 	case cursor.Fetch:
-		missed, lacks := t.node.Router.Missed(t.conns.Handle(slot), c.Users, t.queued[slot], pos)
+		missed, lacks := t.node.Router.Missed(t.conns.Handle(slot), c.Users, t.states[slot].queued, pos)
 		t.checkReplay(slot, c, lacks, "", "")
 		for _, m := range missed {
 			t.offerOnce(slot, c, m.Msg, m.Pos)
 		}
 	}
-	t.queued[slot] = pos
+	t.states[slot].queued = pos
 	return true
 }
 
 // startAt puts a connection at a position of its replay buffer, and returns the whole position for the client.
 func (t *Tracker) startAt(slot uint32, c *conn.Conn, pos uint32) string {
-	t.queued[slot] = pos
+	t.states[slot].queued = pos
 	b := t.stored.sole(slot, c)
 	if b == nil {
 		return t.bufferPosition(slot)
@@ -91,7 +91,7 @@ func (t *Tracker) startAt(slot uint32, c *conn.Conn, pos uint32) string {
 func (t *Tracker) replay(slot uint32, c *conn.Conn, q *replay.Resume, last, start string) {
 	t.countGap(slot, c, q)
 	t.checkReplay(slot, c, q.Gap, last, start)
-	t.queued[slot] = q.From()
+	t.states[slot].queued = q.From()
 	for i, m := range q.Messages {
 		if c.Is(conn.FlagResume) && !t.queues.Room(&c.Queue, int(t.node.Messages.Meta(m.Msg).Len)) {
 			for _, rest := range q.Messages[i:] {
@@ -101,15 +101,15 @@ func (t *Tracker) replay(slot uint32, c *conn.Conn, q *replay.Resume, last, star
 			return
 		}
 		t.offerOnce(slot, c, m.Msg, m.Pos)
-		t.queued[slot] = m.Pos
+		t.states[slot].queued = m.Pos
 	}
 	delete(t.replaying, slot)
 }
 
 func (t *Tracker) continueReplay(slot uint32, c *conn.Conn) {
-	q := &replay.Resume{Gap: true, Pos: t.queued[slot]} // with a further user there is no position to continue from
+	q := &replay.Resume{Gap: true, Pos: t.states[slot].queued} // with a further user there is no position to continue from
 	if c.Is(conn.FlagResume) {
-		q = t.node.Router.Continue(t.conns.Handle(slot), c.Users, t.queued[slot])
+		q = t.node.Router.Continue(t.conns.Handle(slot), c.Users, t.states[slot].queued)
 	}
 	t.replay(slot, c, q, "", "")
 	t.conns.MarkDirty(slot)

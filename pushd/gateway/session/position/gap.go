@@ -38,7 +38,7 @@ func (t *Tracker) joinedLate(slot uint32, c *conn.Conn) {
 			t.node.Router.MarkIncomplete(user)
 		}
 		hole := t.node.Router.Complete(user, true)
-		if hole == t.queued[slot]+1 && c.Queue.Count == 0 && !t.behind(slot) {
+		if hole == t.states[slot].queued+1 && c.Queue.Count == 0 && !t.behind(slot) {
 			gap.Pos = t.startAt(slot, c, hole)
 		}
 	}

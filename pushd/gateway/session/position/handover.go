@@ -20,13 +20,14 @@ func (t *Tracker) Quiesce(finishFanOuts func()) {
 
 // HandOver describes the positions of a connection for the successor.
 func (t *Tracker) HandOver(slot uint32, d *handover.Conn) {
-	d.Pos = t.queued[slot]
+	t.states[slot].saveFields(d)
 	d.Mail = t.stored.handOver(slot, d.Mail)
 }
 
 // TakeOver restores the positions of a connection whose users, groups and queue have been restored.
 func (t *Tracker) TakeOver(c *conn.Conn, d *handover.Conn) {
-	t.queued[d.Slot] = d.Pos
+	t.states[d.Slot] = state{}
+	t.states[d.Slot].restoreFields(d)
 	t.stored.takeOver(d.Slot, c, d.Mail)
 }
 

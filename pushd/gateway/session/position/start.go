@@ -140,7 +140,7 @@ func (s *Start) checkLists(timeoutMS uint32) {
 func (s *Start) resumeFromPeer(p wire.Pos, timeoutMS uint32) {
 	t := s.tracker
 	q := s.resume
-	t.queued[s.slot] = q.Pos
+	t.states[s.slot].queued = q.Pos
 	if len(s.request.Subscriptions) > 0 {
 		t.Announce(s.slot, nil, s.groups)
 	}

@@ -16,22 +16,24 @@ import (
 
 // mailbox is a connection's position in the stored messages of one user, or of all its groups. It has 120 bytes.
 // The cursor makes the decisions, and the other fields track the queue and the acknowledgements.
+//
+//handover:checked
 type mailbox struct {
-	cursor.Cursor
-	user    uint64    // the hash of the name, or toGroups
-	sent    uint64    // the position that frames report
-	acked   uint64    // the highest position that the client has acknowledged on this connection
-	marks   [4]uint64 // positions that were written and not acknowledged
-	seqs    [4]uint32 // the numbers of the frames that carried marks
-	pos     uint32    // the position in the replay buffer of the last message that was written
-	next    uint32    // the connection's next mailbox
-	waiting uint16    // messages in the queue
-	marked  uint8     // entries in marks
-	shard   store.Shard
-	unbound bool // of groups: the connection has yet to join the groups that its users follow
-	unacked bool // the client's position counts as acknowledged once the store has confirmed it
-	earlier bool // At is from an earlier run of a node without peers; see checkEarlier
-	held    bool // it waits in a retryQueue
+	cursor.Cursor `handover:"via Mail"`
+	user          uint64      `handover:"via Mail"` // the hash of the name, or toGroups
+	sent          uint64      `handover:"via Mail"` // the position that frames report
+	acked         uint64      `handover:"via Mail"` // the highest position that the client has acknowledged on this connection
+	marks         [4]uint64   `handover:"via Mail"` // positions that were written and not acknowledged
+	seqs          [4]uint32   `handover:"via Mail"` // the numbers of the frames that carried marks
+	pos           uint32      `handover:"via Mail"` // the position in the replay buffer of the last message that was written
+	next          uint32      `handover:"rebuilt"`  // the connection's next mailbox
+	waiting       uint16      `handover:"rebuilt"`  // messages in the queue
+	marked        uint8       `handover:"via Mail"` // entries in marks
+	shard         store.Shard `handover:"rebuilt"`
+	unbound       bool        `handover:"via Mail"` // of groups: the connection has yet to join the groups that its users follow
+	unacked       bool        `handover:"rebuilt"`  // the client's position counts as acknowledged once the store has confirmed it
+	earlier       bool        `handover:"rebuilt"`  // At is from an earlier run of a node without peers; see checkEarlier
+	held          bool        `handover:"rebuilt"`  // it waits in a retryQueue
 }
 
 // toGroups takes the place of a user's hash in the mailbox for a connection's groups.

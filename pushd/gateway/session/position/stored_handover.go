@@ -116,7 +116,7 @@ func (m *Mailboxes) addMissing(slot uint32, c *conn.Conn) {
 		b := m.add(slot, tag)
 		if b != nil {
 			b.Came = store.CameFirst
-			b.pos = m.tracker.queued[slot]
+			b.pos = m.tracker.states[slot].queued
 			b.unbound = tag == toGroups
 		}
 		return b

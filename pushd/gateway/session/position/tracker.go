@@ -30,11 +30,18 @@ type Tracker struct {
 	follows *follows
 	retries retries
 
-	queued    []uint32                // by slot: the position in the replay buffer of the last queued message
+	states    []state                 // by slot
 	replaying map[uint32]bool         // slots whose replay continues as their queue drains
 	recalls   map[push.Handle]*recall // connections that wait for another node's replay buffer
 	notified  map[push.Handle]bool    // see LostOnce
 	resends   map[uint32]resend       // by slot
+}
+
+// state is the position of one connection. It has 4 bytes.
+//
+//handover:state
+type state struct {
+	queued uint32 `handover:"20"` // the position in the replay buffer of the last queued message
 }
 
 // JoinFunc adds a connection to a group.
@@ -44,7 +51,7 @@ type JoinFunc func(slot uint32, c *conn.Conn, group string, origin router.Origin
 func New(r *conn.Records, out *output.Writer, groups *router.Members, record *instrument.History) (*Tracker, error) {
 	t := &Tracker{
 		conns: r, node: r.Node(), loop: r.Loop, queues: r.Queues, out: out, groups: groups,
-		queued:    conn.NewColumn[uint32](r),
+		states:    conn.NewColumn[state](r),
 		replaying: map[uint32]bool{},
 		recalls:   map[push.Handle]*recall{},
 		resends:   map[uint32]resend{},

@@ -1,64 +1,69 @@
 package rooms
 
-import (
-	"github.com/pushfleet/pushfleet/pushd/memory/handover"
-)
+import "github.com/pushfleet/pushfleet/pushd/memory/handover"
 
-// Fields of a seat in a record for a successor process. The group comes first.
-const (
-	fieldGroup = iota + 1
-	fieldMember
-	fieldInfo
-	fieldUser
-	fieldPublish
-	fieldList // state, last, epoch, stamp
-)
+// seatsRecord is handover.Conn.Seats.
+//
+//handover:record
+type seatsRecord struct {
+	seats []seatRecord `handover:"inline"`
+}
+
+// seatRecord is a seat for a successor process.
+//
+//handover:record
+type seatRecord struct {
+	group   string         `handover:"1"`
+	member  string         `handover:"2"`
+	info    string         `handover:"3"`
+	user    string         `handover:"4"`
+	publish bool           `handover:"5"`
+	listing *listingRecord `handover:"6"` // nil unless the seat listens
+}
+
+//handover:list
+type listingRecord struct {
+	state        listState
+	last         Last
+	epoch, stamp int64
+}
 
 // HandOver encodes the seats of a connection.
 func (s *Set) HandOver(slot uint32) (e handover.Enc) {
 	for _, st := range s.seats[slot] {
-		e.Text(fieldGroup, st.group)
-		e.Text(fieldMember, st.pass.Member)
-		e.Text(fieldInfo, st.pass.Info)
-		e.Text(fieldUser, st.pass.User)
-		if st.pass.Publish {
-			e.Uint(fieldPublish, 1)
-		}
+		saved := seatRecord{group: st.group, member: st.pass.Member, info: st.pass.Info, user: st.pass.User, publish: st.pass.Publish}
 		if st.listens {
-			e.List(fieldList, uint64(st.state), uint64(st.last), uint64(st.epoch), uint64(st.stamp))
+			saved.listing = &listingRecord{state: st.state, last: st.last, epoch: st.epoch, stamp: st.stamp}
 		}
+		saved.Append(&e)
 	}
 	return e
 }
 
 // TakeOver reads a record of HandOver. A list that was partly sent starts afresh.
 func (s *Set) TakeOver(slot uint32, record []byte) error {
-	st := &seat{}
-	f := handover.Read(record)
-	for f.Next() {
-		switch f.Num {
-		case fieldGroup:
-			st = s.take(slot, f.Text())
-		case fieldMember:
-			st.pass.Member = f.Text()
-		case fieldInfo:
-			st.pass.Info = f.Text()
-		case fieldUser:
-			st.pass.User = f.Text()
-		case fieldPublish:
-			st.pass.Publish = true
-		case fieldList:
-			var v [4]uint64
-			copy(v[:], f.List(nil))
-			st.last, st.epoch, st.stamp = Last(v[1]), int64(v[2]), int64(v[3])
-			s.listen(st)
-			if listState(v[0]) != listDone {
-				s.await(st, min(listState(v[0]), listAgain))
-			}
-			s.checked = ^uint64(0) // the list may have changed since the last Tick
-		default:
-			f.Skip()
+	var all seatsRecord
+	err := all.Decode(record)
+	for _, saved := range all.seats {
+		st := s.take(slot, saved.group)
+		st.pass.Member = saved.member
+		st.pass.Info = saved.info
+		st.pass.User = saved.user
+		st.pass.Publish = saved.publish
+		if saved.listing != nil {
+			s.restoreListing(st, saved.listing)
 		}
 	}
-	return f.Err
+	return err
+}
+
+func (s *Set) restoreListing(st *seat, saved *listingRecord) {
+	st.last = saved.last
+	st.epoch = saved.epoch
+	st.stamp = saved.stamp
+	s.listen(st)
+	if saved.state != listDone {
+		s.await(st, min(saved.state, listAgain))
+	}
+	s.checked = ^uint64(0) // the list may have changed since the last Tick
 }

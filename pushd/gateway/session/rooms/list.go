@@ -24,13 +24,15 @@ const (
 )
 
 // listing is the part of a seat that concerns the member list.
+//
+//handover:checked
 type listing struct {
-	listens bool
-	state   listState
-	last    Last   // follows the list
-	after   string // see roster.Query
-	epoch   int64  // of the first part; see roster.Page
-	stamp   int64  // likewise
+	listens bool      `handover:"via Seats"`
+	state   listState `handover:"via Seats"`
+	last    Last      `handover:"via Seats"` // follows the list
+	after   string    `handover:"rebuilt"`   // see roster.Query
+	epoch   int64     `handover:"via Seats"` // of the first part; see roster.Page
+	stamp   int64     `handover:"via Seats"` // likewise
 }
 
 // audience is the seats in one group that have asked for its list.

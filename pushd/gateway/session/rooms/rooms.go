@@ -38,13 +38,15 @@ type Set struct {
 }
 
 // seat is the state of one connection in one group.
+//
+//handover:checked
 type seat struct {
-	slot  uint32
-	group string
-	pass  protocol.Pass
-	listing
+	slot    uint32        `handover:"via Slot"`
+	group   string        `handover:"via Seats"`
+	pass    protocol.Pass `handover:"via Seats"`
+	listing `handover:"via Seats"`
 
-	released bool // see Release
+	released bool `handover:"rebuilt"` // see Release
 }
 
 // New returns a set without seats.

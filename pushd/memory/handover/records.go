@@ -1,0 +1,71 @@
+package handover
+
+import (
+	"errors"
+	"fmt"
+)
+
+// Encode returns the bytes of a record.
+func Encode(record interface{ Append(*Enc) }) (e Enc) {
+	record.Append(&e)
+	return e
+}
+
+// The records in this file have fields from more than one package.
+
+// Loop is a KindLoop record: what an event loop has besides its connections.
+//
+//handover:record
+type Loop struct {
+	Totals       []byte   `handover:"1"` // see stats.Counts
+	Generations  []uint64 `handover:"2"` // by slot, from slot 1 on
+	ListenDrops  uint64   `handover:"3"`
+	AcceptErrors uint64   `handover:"4"`
+
+	Latency  []uint64    `handover:"5"` // this and the other histograms are results of hist.Log.Dump
+	Marks    [2][]uint64 `handover:"6+7"`
+	MarkedAt uint32      `handover:"8"`
+	Turns    []uint64    `handover:"9"`
+	Rates    []Rate      `handover:"10"`
+}
+
+// Rate is a decay.Rate.
+//
+//handover:list
+type Rate struct {
+	Over1, Over10, Over100 float64
+	At                     uint32
+}
+
+// Router is a KindRouter record. It has either the fields up to Numbers and RetainedEvicted, or one of the others.
+//
+//handover:record
+type Router struct {
+	Start uint32 `handover:"1"` // the position at which the next new replay buffer starts
+
+	// The state of replay.Activity.
+	Secret    []uint64 `handover:"2"`
+	SentAt    []uint64 `handover:"3"`
+	EmptiedAt []uint64 `handover:"4"`
+	Numbers   []uint64 `handover:"5"`
+
+	// Release 0.2.0 skips these.
+	GroupLog        []byte `handover:"6"`
+	Roster          []byte `handover:"7"`
+	Retained        []byte `handover:"8"`
+	RetainedEvicted uint64 `handover:"9"` // release 0.3.0 skips it too
+}
+
+// Failure is a KindFail record.
+//
+//handover:record
+type Failure struct {
+	Reason string `handover:"1"`
+}
+
+// FailureOf returns the error that a KindFail record reports.
+func FailureOf(record []byte) error {
+	var failure Failure
+	err := failure.Decode(record)
+	return errors.Join(fmt.Errorf("the new process cannot take over: %s", failure.Reason), err)
+}

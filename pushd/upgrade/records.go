@@ -1,0 +1,25 @@
+package upgrade
+
+// readyRecord is a KindReady record.
+//
+//handover:record
+type readyRecord struct {
+	format int `handover:"1"` // that the successor reads
+}
+
+// knobRecord is a KindKnob record.
+//
+//handover:record
+type knobRecord struct {
+	name  string `handover:"1"`
+	value string `handover:"2"`
+	why   string `handover:"3"`
+}
+
+// callerRecord is a KindCaller record.
+//
+//handover:record
+type callerRecord struct {
+	socket string `handover:"1"` // the name of the listener
+	input  []byte `handover:"2"` // already read from the connection
+}
