@@ -18,13 +18,13 @@ import (
 	"github.com/pushfleet/pushfleet/internal/daemon"
 	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/procfs"
 	"github.com/pushfleet/pushfleet/internal/settings"
 	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/control/tune"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/node"
-	"github.com/pushfleet/pushfleet/pushd/observe/conns"
 )
 
 func main() { os.Exit(run(os.Args[1:])) }
@@ -62,7 +62,7 @@ func run(args []string) int {
 	if os.Getenv("GOMAXPROCS") == "" {
 		runtime.GOMAXPROCS(tune.Processors(cfg.Loops, runtime.NumCPU(), runtime.GOMAXPROCS(0)))
 	}
-	cfg.MemoryLimit = conns.GroupMemoryLimit(os.DirFS("/"))
+	cfg.MemoryLimit = procfs.Host().Self().Cgroups().LowestMemoryLimit()
 	level := new(slog.LevelVar) // turned by the knob log.level
 	log := daemon.Log(os.Stderr, level, cfg.LogFormat, os.Getenv)
 	warnings.Log(log)

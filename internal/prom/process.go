@@ -1,14 +1,13 @@
 package prom
 
 import (
-	"bytes"
 	"encoding/binary"
-	"os"
 	"runtime"
-	"strconv"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pushfleet/pushfleet/internal/procfs"
 )
 
 // Process writes what the kernel tells of this process, under the names that
@@ -80,14 +79,6 @@ func entries(dir string) (n int64) {
 // Resident is the memory of the process that is not swapped out, in bytes, 0 if
 // it is not known.
 func Resident() int64 {
-	b, err := os.ReadFile("/proc/self/statm")
-	if err != nil {
-		return 0
-	}
-	f := bytes.Fields(b)
-	if len(f) < 2 {
-		return 0
-	}
-	pages, _ := strconv.ParseInt(string(f[1]), 10, 64)
-	return pages * int64(os.Getpagesize())
+	resident, _ := procfs.Host().Self().Resident()
+	return resident
 }

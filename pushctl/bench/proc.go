@@ -2,17 +2,16 @@ package bench
 
 import (
 	"bufio"
-	"bytes"
 	"encoding/hex"
 	"fmt"
 	"net"
 	"os"
-	"path/filepath"
-	"strconv"
 	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pushfleet/pushfleet/internal/procfs"
 )
 
 // usage is what a process has used since it started.
@@ -43,9 +42,9 @@ func readUsage(pid int) (usage, error) {
 		return usage{}, err
 	}
 	u := usage{CPU: cpu}
-	tasks, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid))
-	for _, path := range tasks {
-		u.Switches += uint64(procField(path, "voluntary_ctxt_switches:"))
+	threads, _ := procfs.Host().Process(pid).Threads()
+	for _, thread := range threads {
+		u.Switches += uint64(thread.Status().Sum("voluntary_ctxt_switches"))
 	}
 	return u, nil
 }
@@ -53,23 +52,7 @@ func readUsage(pid int) (usage, error) {
 // processPSS returns a process's proportional share of memory in bytes, 0 if
 // it cannot be read.
 func processPSS(pid int) int64 {
-	return procField(fmt.Sprintf("/proc/%d/smaps_rollup", pid), "Pss:") << 10
-}
-
-// procField returns the number behind the name at the begin of a line, 0 if it
-// is not there.
-func procField(path, name string) int64 {
-	b, err := os.ReadFile(path)
-	if err != nil {
-		return 0
-	}
-	for line := range bytes.Lines(b) {
-		if rest, ok := bytes.CutPrefix(line, []byte(name)); ok {
-			v, _ := strconv.ParseInt(strings.Fields(string(rest))[0], 10, 64)
-			return v
-		}
-	}
-	return 0
+	return procfs.Host().Process(pid).Memory().Sum("Pss")
 }
 
 // listenerPID returns the process that listens on an IPv4 address and port.
@@ -78,18 +61,10 @@ func listenerPID(addr string) int {
 	if inode == "" {
 		return 0
 	}
-	want := "socket:[" + inode + "]"
-	procs, _ := filepath.Glob("/proc/[0-9]*")
-	for _, p := range procs {
-		fds, err := os.ReadDir(p + "/fd")
-		if err != nil {
-			continue // not ours to look at
-		}
-		for _, fd := range fds {
-			if link, err := os.Readlink(p + "/fd/" + fd.Name()); err == nil && link == want {
-				pid, _ := strconv.Atoi(filepath.Base(p))
-				return pid
-			}
+	all, _ := procfs.Host().Processes()
+	for _, p := range all {
+		if p.HasSocket(inode) {
+			return p.ID
 		}
 	}
 	return 0

@@ -200,18 +200,12 @@ func (l *look) exists(name string) bool {
 }
 
 func (l *look) lockedDown() bool {
-	text, _ := l.text("sys/kernel/security/lockdown")
+	text, _ := l.Text("sys/kernel/security/lockdown")
 	return strings.Contains(text, "[confidentiality]")
 }
 
 // may tells whether whoever asks has a capability.
 func (l *look) may(capability uint) bool {
-	text, _ := l.text("proc/self/status")
-	for line := range strings.Lines(text) {
-		if hex, ok := strings.CutPrefix(line, "CapEff:"); ok {
-			set, err := strconv.ParseUint(strings.TrimSpace(hex), 16, 64)
-			return err == nil && set>>capability&1 == 1
-		}
-	}
-	return false
+	set, err := strconv.ParseUint(strings.Join(l.Self().Status().Words("CapEff"), ""), 16, 64)
+	return err == nil && set>>capability&1 == 1
 }

@@ -2,12 +2,11 @@ package doctor
 
 import (
 	"fmt"
-	"io/fs"
-	"path"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/procfs"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
 
@@ -48,8 +47,8 @@ const (
 
 // fdLimit returns the limit of pushd and where it is from, "" when unknown.
 func (l *look) fdLimit() (int64, string) {
-	if l.pushd != "" {
-		if n, ok := l.processLimit(l.pushd, "Max open files"); ok {
+	if l.pushd != nil {
+		if n, ok := l.pushd.HardLimit("Max open files"); ok {
 			return n, fromProcess
 		}
 	}
@@ -59,12 +58,12 @@ func (l *look) fdLimit() (int64, string) {
 		hard = soft
 	}
 	if hard == "infinity" {
-		return 1 << 62, fromUnit
+		return procfs.Unlimited, fromUnit
 	}
 	if n, err := strconv.ParseInt(hard, 10, 64); err == nil {
 		return n, fromUnit
 	}
-	if n, ok := l.processLimit("self", "Max open files"); ok {
+	if n, ok := l.Self().HardLimit("Max open files"); ok {
 		return n, fromShell
 	}
 	return 0, ""
@@ -72,7 +71,7 @@ func (l *look) fdLimit() (int64, string) {
 
 // openFiles looks at the files of the whole machine.
 func openFiles(l *look, p plan) []Finding {
-	v := l.numbers("proc/sys/fs/file-nr")
+	v := l.Numbers("proc/sys/fs/file-nr")
 	if len(v) != 3 {
 		return unknown("fs.file-max", "proc/sys/fs/file-nr")
 	}
@@ -94,7 +93,7 @@ func handshakes(l *look, p plan) []Finding {
 	if !p.tls {
 		return nil
 	}
-	text, _ := l.text("proc/cpuinfo")
+	text, _ := l.Text("proc/cpuinfo")
 	cores := strings.Count("\n"+text, "\nprocessor")
 	if cores == 0 {
 		return unknown("handshakes", "proc/cpuinfo")
@@ -110,24 +109,17 @@ func handshakes(l *look, p plan) []Finding {
 
 // processors looks for a quota that makes pushd wait for a core.
 func processors(l *look, _ plan) []Finding {
-	text, _ := l.text("proc/cpuinfo")
+	text, _ := l.Text("proc/cpuinfo")
 	cores := strings.Count("\n"+text, "\nprocessor")
 	f := Finding{Check: "processors", State: Fine, Have: count(int64(cores))}
 	if cores == 0 {
 		f.Have = "–"
 	}
-	if l.pushd == "" {
+	if l.pushd == nil {
 		return one(f)
 	}
-	quota, period := int64(0), int64(0)
-	if v := l.numbers(l.cgroup("cpu") + "/cpu.max"); len(v) == 2 {
-		quota, period = v[0], v[1]
-	} else if q, ok := l.number(l.cgroup("cpu") + "/cpu.cfs_quota_us"); ok && q > 0 {
-		quota = q
-		period, _ = l.number(l.cgroup("cpu") + "/cpu.cfs_period_us")
-	}
-	if quota > 0 && period > 0 {
-		f.Have += fmt.Sprintf(", quota %d %%", quota*100/period)
+	if quota := l.pushd.Cgroups().CPUQuota(); quota > 0 {
+		f.Have += fmt.Sprintf(", quota %.0f %%", 100*quota)
 		f.State, f.Why = Warn, "a process that has used up its quota is paused for the rest of the period, up to 100 ms, which delays all its clients"
 		f.Fixes = setUnit("CPUQuota", "")
 	}
@@ -156,7 +148,7 @@ func backlogs(l *look, _ plan) (found []Finding) {
 // the kernel squeezes all of them. Idle ones take none of it.
 func socketMemory(l *look, p plan) []Finding {
 	const name = "net.ipv4.tcp_mem"
-	v := l.numbers(sysctlFile(name))
+	v := l.Numbers(sysctlFile(name))
 	if len(v) != 3 {
 		return unknown(name, sysctlFile(name))
 	}
@@ -188,7 +180,7 @@ func conntrack(l *look, p plan) []Finding {
 // localPorts matter to clients and proxies on this machine only.
 func localPorts(l *look, p plan) []Finding {
 	const name = "net.ipv4.ip_local_port_range"
-	v := l.numbers(sysctlFile(name))
+	v := l.Numbers(sysctlFile(name))
 	if len(v) != 2 {
 		return unknown(name, sysctlFile(name))
 	}
@@ -239,7 +231,7 @@ func (l *look) listeners() (map[int]string, bool) {
 	out := map[int]string{}
 	seen := false
 	for _, name := range []string{"proc/net/tcp", "proc/net/tcp6"} {
-		text, ok := l.text(name)
+		text, ok := l.Text(name)
 		seen = seen || ok
 		for line := range strings.Lines(text) {
 			words := strings.Fields(line)
@@ -258,24 +250,11 @@ func (l *look) listeners() (map[int]string, bool) {
 // owner finds the process that has a socket open: "nginx[123]", "" if it cannot
 // be seen.
 func (l *look) owner(inode string) string {
-	entries, err := fs.ReadDir(l.Root, "proc")
-	if err != nil {
-		return ""
-	}
-	for _, e := range entries {
-		if _, err := strconv.Atoi(e.Name()); err != nil {
-			continue
-		}
-		dir := path.Join("proc", e.Name(), "fd")
-		fds, err := fs.ReadDir(l.Root, dir)
-		if err != nil {
-			continue
-		}
-		for _, fd := range fds {
-			if target, err := fs.ReadLink(l.Root, path.Join(dir, fd.Name())); err == nil && target == "socket:["+inode+"]" {
-				comm, _ := l.text(path.Join("proc", e.Name(), "comm"))
-				return comm + "[" + e.Name() + "]"
-			}
+	all, _ := l.Processes()
+	for _, p := range all {
+		if p.HasSocket(inode) {
+			name, _ := p.Name()
+			return fmt.Sprintf("%s[%d]", name, p.ID)
 		}
 	}
 	return ""

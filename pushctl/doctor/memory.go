@@ -11,7 +11,7 @@ import (
 
 // memory compares what is free with what the connections take.
 func memory(l *look, p plan) []Finding {
-	free, ok := l.meminfo("MemAvailable")
+	free, ok := l.Meminfo().Lookup("MemAvailable")
 	if !ok {
 		return unknown("memory", "proc/meminfo")
 	}
@@ -32,11 +32,10 @@ func memory(l *look, p plan) []Finding {
 
 // used is the resident memory of the running pushd in bytes.
 func (l *look) used() (int64, bool) {
-	v := l.numbers("proc/" + l.pushd + "/statm")
-	if l.pushd == "" || len(v) < 2 {
+	if l.pushd == nil {
 		return 0, false
 	}
-	return v[1] * pageBytes(), true
+	return l.pushd.Resident()
 }
 
 // pageBytes is 4 KB on amd64, and 4, 16 or 64 KB on arm64.
@@ -63,8 +62,8 @@ type memoryLimit struct {
 }
 
 func (l *look) memoryLimits() (out []memoryLimit) {
-	if l.pushd == "" {
-		total, _ := l.meminfo("MemTotal")
+	if l.pushd == nil {
+		total, _ := l.Meminfo().Lookup("MemTotal")
 		for _, key := range []string{"MemoryMax", "MemoryHigh"} {
 			if n, ok := unitBytes(l.unitSetting(key), total); ok {
 				out = append(out, memoryLimit{key, n})
@@ -72,11 +71,19 @@ func (l *look) memoryLimits() (out []memoryLimit) {
 		}
 		return out
 	}
-	dir := l.cgroup("memory")
-	for _, limit := range []struct{ file, key string }{{"memory.max", "MemoryMax"}, {"memory.high", "MemoryHigh"}, {"memory.limit_in_bytes", "MemoryMax"}} {
-		// "max" is no number, and version 1 writes a very large one.
-		if n, ok := l.number(dir + "/" + limit.file); ok && n < 1<<60 {
-			out = append(out, memoryLimit{limit.key, n})
+	limits := l.pushd.Cgroups().MemoryLimits()
+	for _, soft := range []bool{false, true} {
+		lowest := memoryLimit{key: "MemoryMax"}
+		if soft {
+			lowest.key = "MemoryHigh"
+		}
+		for _, limit := range limits {
+			if limit.Soft == soft && (lowest.bytes == 0 || limit.Max < lowest.bytes) {
+				lowest.bytes = limit.Max
+			}
+		}
+		if lowest.bytes != 0 {
+			out = append(out, lowest)
 		}
 	}
 	return out
@@ -123,7 +130,7 @@ func overcommit(l *look, _ plan) []Finding {
 }
 
 func swap(l *look, _ plan) []Finding {
-	total, ok := l.meminfo("SwapTotal")
+	total, ok := l.Meminfo().Lookup("SwapTotal")
 	if !ok {
 		return unknown("swap", "proc/meminfo")
 	}
@@ -141,7 +148,7 @@ func swap(l *look, _ plan) []Finding {
 
 func hugePages(l *look, _ plan) []Finding {
 	const file = "sys/kernel/mm/transparent_hugepage/enabled"
-	text, ok := l.text(file)
+	text, ok := l.Text(file)
 	if !ok {
 		return one(Finding{Check: "huge pages", State: Fine, Have: "none"})
 	}

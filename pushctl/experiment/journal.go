@@ -7,9 +7,11 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/procfs"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
@@ -206,19 +208,9 @@ func (e *Entry) Alive() bool {
 
 // startOf is when a process started, "" when there is none.
 func startOf(pid int) string {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	stat, err := procfs.Host().Process(pid).Stat()
 	if err != nil {
 		return ""
 	}
-	// The name in parentheses may hold anything; what follows does not.
-	text := string(b)
-	fields := strings.Fields(text[strings.LastIndexByte(text, ')')+1:])
-	const starttime = 22 - 3 // proc(5), counted from the state behind the name
-	if len(fields) <= starttime {
-		return ""
-	}
-	if fields[0] == "Z" || fields[0] == "X" {
-		return ""
-	}
-	return fields[starttime]
+	return strconv.FormatUint(stat.Started, 10)
 }

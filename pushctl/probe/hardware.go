@@ -4,11 +4,11 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
-	"os"
-	"strconv"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pushfleet/pushfleet/internal/procfs"
 )
 
 // Hardware is what the processor counted for a process, in user and kernel mode. A count is nil if it is unavailable.
@@ -49,11 +49,10 @@ func startCounter(pid int, kind uint32, event uint64) *counter {
 	attr := unix.PerfEventAttr{Type: kind, Config: event, Bits: unix.PerfBitInherit,
 		Read_format: unix.PERF_FORMAT_TOTAL_TIME_ENABLED | unix.PERF_FORMAT_TOTAL_TIME_RUNNING}
 	attr.Size = uint32(unsafe.Sizeof(attr))
-	tasks, err := os.ReadDir(fmt.Sprintf("/proc/%d/task", pid))
+	tasks, err := procfs.Host().Process(pid).Threads()
 	c := &counter{err: err}
 	for _, task := range tasks {
-		tid, _ := strconv.Atoi(task.Name())
-		fd, err := unix.PerfEventOpen(&attr, tid, -1, -1, unix.PERF_FLAG_FD_CLOEXEC)
+		fd, err := unix.PerfEventOpen(&attr, task.ID, -1, -1, unix.PERF_FLAG_FD_CLOEXEC)
 		switch err {
 		case nil:
 			c.threads = append(c.threads, fd)

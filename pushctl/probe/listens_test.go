@@ -75,19 +75,19 @@ func TestListenTables(t *testing.T) {
 
 func TestPIDIn(t *testing.T) {
 	dir := t.TempDir()
-	if err := os.MkdirAll(filepath.Join(dir, "812", "ns"), 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Join(dir, "proc/812", "ns"), 0o755); err != nil {
 		t.Fatal(err)
 	}
 	write := func(name, text string) {
 		t.Helper()
-		if err := os.WriteFile(filepath.Join(dir, "812", name), []byte(text), 0o644); err != nil {
+		if err := os.WriteFile(filepath.Join(dir, "proc/812", name), []byte(text), 0o644); err != nil {
 			t.Fatal(err)
 		}
 	}
 	write("status", "Name:\tpushd\nNSpid:\t812\t7\n")
 	write("ns/pid", "")
 	var st unix.Stat_t
-	if err := unix.Stat(filepath.Join(dir, "812/ns/pid"), &st); err != nil {
+	if err := unix.Stat(filepath.Join(dir, "proc/812/ns/pid"), &st); err != nil {
 		t.Fatal(err)
 	}
 	f := func(ns uint64, pid, want int) {

@@ -11,28 +11,30 @@ import (
 	"strings"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pushfleet/pushfleet/internal/procfs"
 )
 
 // PIDIn is the number that a process of a namespace, known by its inode and by
 // the number it has in there, has here. Namespaces inside of this one are seen,
 // those around it are not.
-func PIDIn(namespace uint64, pid int) (int, error) { return pidIn("/proc", namespace, pid) }
+func PIDIn(namespace uint64, pid int) (int, error) { return pidIn("/", namespace, pid) }
 
-func pidIn(proc string, namespace uint64, pid int) (int, error) {
-	dirs, err := filepath.Glob(filepath.Join(proc, "[0-9]*"))
+func pidIn(root string, namespace uint64, pid int) (int, error) {
+	all, err := procfs.FS{FS: os.DirFS(root)}.Processes()
 	if err != nil {
 		return 0, err
 	}
 	var hidden bool
-	for _, dir := range dirs {
-		if !numbered(dir, pid) {
+	for _, p := range all {
+		if !numbered(p, pid) {
 			continue
 		}
 		var st unix.Stat_t
-		err := unix.Stat(filepath.Join(dir, "ns/pid"), &st)
+		err := unix.Stat(filepath.Join(root, "proc", strconv.Itoa(p.ID), "ns/pid"), &st)
 		hidden = hidden || errors.Is(err, fs.ErrPermission)
 		if err == nil && st.Ino == namespace {
-			return strconv.Atoi(filepath.Base(dir))
+			return p.ID, nil
 		}
 	}
 	if hidden {
@@ -43,18 +45,9 @@ func pidIn(proc string, namespace uint64, pid int) (int, error) {
 
 // numbered tells whether a process has a number in the innermost of its
 // namespaces.
-func numbered(dir string, pid int) bool {
-	b, err := os.ReadFile(filepath.Join(dir, "status"))
-	if err != nil { // it has ended
-		return false
-	}
-	for line := range strings.Lines(string(b)) {
-		if rest, ok := strings.CutPrefix(line, "NSpid:"); ok {
-			f := strings.Fields(rest)
-			return len(f) > 0 && f[len(f)-1] == strconv.Itoa(pid)
-		}
-	}
-	return false
+func numbered(p procfs.Process, pid int) bool {
+	pids := p.Status().Words("NSpid")
+	return len(pids) > 0 && pids[len(pids)-1] == strconv.Itoa(pid)
 }
 
 // HostPIDs is the namespace in which numbers of processes are the kernel's own

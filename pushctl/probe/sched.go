@@ -2,7 +2,8 @@ package probe
 
 import (
 	"context"
-	"fmt"
+
+	"github.com/pushfleet/pushfleet/internal/procfs"
 )
 
 // SchedReport is how long threads were ready and waited for a processor.
@@ -42,7 +43,7 @@ func Sched(ctx context.Context, t *Target, o Options) (*SchedReport, error) {
 	var all Waits
 	err = each(objs.Maps["threads"], func(tid uint32, w *Waits) {
 		all.Merge(w)
-		name, _ := comm(fmt.Sprintf("/proc/%d/task/%d", t.PID, tid)) // "" if it has ended
+		name, _ := procfs.Host().Process(t.PID).Thread(int(tid)).Name() // "" if it has ended
 		r.Threads = append(r.Threads, Thread{tid, name, w.times()})
 	})
 	if err != nil {

@@ -15,8 +15,10 @@ import (
 	"strings"
 
 	"github.com/cilium/ebpf/link"
-	"github.com/pushfleet/pushfleet/pushctl/probe/gobin"
 	"golang.org/x/sys/unix"
+
+	"github.com/pushfleet/pushfleet/internal/procfs"
+	"github.com/pushfleet/pushfleet/pushctl/probe/gobin"
 )
 
 // Target is a running process. Close it.
@@ -61,17 +63,11 @@ func FindAny(pid int) (*Target, error) {
 		return nil, fmt.Errorf("process %d: %w; list processes with ps", pid, err)
 	}
 	t := &Target{PID: pid, pidfd: fd, perf: perfOnly(release())}
-	if t.Name, err = comm(fmt.Sprintf("/proc/%d", pid)); err != nil {
+	if t.Name, err = procfs.Host().Process(pid).Name(); err != nil {
 		t.Close()
 		return nil, fmt.Errorf("process %d: %w", pid, err)
 	}
 	return t, nil
-}
-
-// comm is the name of a process or thread by its directory in /proc.
-func comm(dir string) (string, error) {
-	b, err := os.ReadFile(dir + "/comm")
-	return strings.TrimSpace(string(b)), err
 }
 
 func (t *Target) read(accept func(link string) error) error {

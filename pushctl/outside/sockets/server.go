@@ -182,11 +182,11 @@ func (s *Server) scan() error {
 	}
 	if unit := s.selector.Unit; unit == "" {
 		all = family(s.processes[0], all)
-	} else if all = slices.DeleteFunc(all, func(p Process) bool { return !inUnit(cgroups(p.PID), unit) }); len(all) == 0 {
+	} else if all = slices.DeleteFunc(all, func(p Process) bool { return !cgroupsOf(p.PID).InUnit(unit) }); len(all) == 0 {
 		return fmt.Errorf("unit %s %w", unit, ErrNotRunning)
 	}
 	for i := range all {
-		all[i].freezer = freezerFiles("/sys/fs/cgroup", cgroups(all[i].PID))
+		all[i].cgroups = cgroupsOf(all[i].PID)
 	}
 	s.processes, s.scanned = all, time.Now()
 	return nil
@@ -217,7 +217,8 @@ func (s *Server) refresh() error {
 			s.scanned = time.Time{} // the next sample looks for a replacement
 			continue
 		}
-		p.freezer, p.Stopped = old.freezer, p.Stopped || frozen(old.freezer)
+		p.cgroups = old.cgroups
+		p.Stopped = p.Stopped || p.cgroups.Frozen()
 		alive = append(alive, p)
 		if !p.Stopped {
 			continue

@@ -9,7 +9,6 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"syscall"
 	"testing"
@@ -165,38 +164,6 @@ func TestOwns(t *testing.T) {
 	}
 }
 
-func TestInUnit(t *testing.T) {
-	for text, want := range map[string]bool{
-		"0::/system.slice/nginx.service\n":                      true,
-		"0::/system.slice/nginx.service/workers\n":              true,
-		"2:cpu:/\n1:name=systemd:/system.slice/nginx.service\n": true,
-		"0::/system.slice/my-nginx.service\n":                   false,
-		"0::/system.slice/pushctl-export@nginx.service\n":       false,
-	} {
-		if inUnit(text, "nginx.service") != want {
-			t.Errorf("%q: want %v", text, want)
-		}
-	}
-}
-
-func TestFrozen(t *testing.T) {
-	f := func(cgroups, file, text string, want bool) {
-		t.Helper()
-		mount := t.TempDir()
-		path := filepath.Join(mount, file)
-		if err := errors.Join(os.MkdirAll(filepath.Dir(path), 0o755), os.WriteFile(path, []byte(text), 0o644)); err != nil {
-			t.Fatal(err)
-		}
-		if frozen(freezerFiles(mount, cgroups)) != want {
-			t.Errorf("%s with %q: want %v", file, text, want)
-		}
-	}
-	f("0::/app\n", "app/cgroup.events", "populated 1\nfrozen 1\n", true)
-	f("0::/app\n", "app/cgroup.events", "populated 1\nfrozen 0\n", false)
-	f("7:freezer:/app\n0::/\n", "freezer/app/freezer.state", "FROZEN\n", true)
-	f("7:freezer:/app\n0::/\n", "freezer/app/freezer.state", "THAWED\n", false)
-}
-
 func TestMissingCapabilities(t *testing.T) {
 	f := func(c capabilities, ownFiles bool, want ...string) {
 		t.Helper()
@@ -207,19 +174,6 @@ func TestMissingCapabilities(t *testing.T) {
 	f(0, false, "CAP_SYS_PTRACE", "CAP_DAC_READ_SEARCH")
 	f(0, true, "CAP_SYS_PTRACE")
 	f(1<<unix.CAP_SYS_PTRACE|1<<unix.CAP_DAC_OVERRIDE, false)
-}
-
-// A process chooses its own name, which may imitate the other fields.
-func FuzzParseStat(f *testing.F) {
-	f.Add("nginx")
-	f.Add("a) Z 1 (b\n")
-	f.Fuzz(func(t *testing.T, name string) {
-		parseStat(name)
-		p, ok := parseStat("12 (" + name + ") T 7 1 1 0 -1 0 0 0 0 0 150 50 0 0 20 0 1 0 999 0 0\n")
-		if !ok || p.name != name || !p.Stopped || p.parent != 7 || p.CPUSeconds != 2 || p.started != 999 {
-			t.Errorf("%q: %+v, %v", name, p, ok)
-		}
-	})
 }
 
 func FuzzParseReply(f *testing.F) {

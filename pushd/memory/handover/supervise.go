@@ -4,11 +4,12 @@ import (
 	"errors"
 	"os"
 	"os/signal"
-	"strconv"
-	"strings"
+	"slices"
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pushfleet/pushfleet/internal/procfs"
 )
 
 // A container ends with its main process, and an init such as tini ends with its child.
@@ -80,15 +81,10 @@ func signalSuccessors(s os.Signal) {
 // successors lists the living descendants that have the command line of this process.
 // Other orphans that it has adopted, as process 1 does, are no reason to stay.
 func successors() (pids []int) {
-	own := strings.Join(os.Args, "\x00") + "\x00"
-	entries, _ := os.ReadDir("/proc")
-	for _, e := range entries {
-		pid, err := strconv.Atoi(e.Name())
-		if err != nil {
-			continue
-		}
-		if line, _ := os.ReadFile("/proc/" + e.Name() + "/cmdline"); string(line) == own && isDescendant(pid) {
-			pids = append(pids, pid)
+	all, _ := procfs.Host().Processes()
+	for _, p := range all {
+		if slices.Equal(p.Args(), os.Args) && isDescendant(p.ID) {
+			pids = append(pids, p.ID)
 		}
 	}
 	return pids
@@ -96,10 +92,8 @@ func successors() (pids []int) {
 
 func isDescendant(pid int) bool {
 	for pid > 1 {
-		status, _ := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/status")
-		_, rest, _ := strings.Cut(string(status), "\nPPid:\t")
-		parent, _, _ := strings.Cut(rest, "\n")
-		if pid, _ = strconv.Atoi(parent); pid == os.Getpid() {
+		pid = int(procfs.Host().Process(pid).Status().Sum("PPid"))
+		if pid == os.Getpid() {
 			return true
 		}
 	}

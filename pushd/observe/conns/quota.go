@@ -1,7 +1,6 @@
 package conns
 
 import (
-	"os"
 	"sync"
 	"time"
 
@@ -23,7 +22,8 @@ func (g *QuotaGauge) Exhausted() float64 {
 	if time.Since(g.at) > 5*time.Second {
 		var u unix.Rusage
 		_ = unix.Getrusage(unix.RUSAGE_SELF, &u) // fails only for bad arguments
-		g.update(time.Now(), float64(u.Utime.Nano()+u.Stime.Nano())/1e9, throttled(), func() float64 { return cpuQuota(os.DirFS("/")) })
+		groups := ownCgroups()
+		g.update(time.Now(), float64(u.Utime.Nano()+u.Stime.Nano())/1e9, groups.ThrottledSeconds(), groups.CPUQuota)
 	}
 	return g.exhausted
 }

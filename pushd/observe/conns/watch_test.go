@@ -2,7 +2,6 @@ package conns
 
 import (
 	"math"
-	"slices"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -32,33 +31,6 @@ func TestUsualRateLeavesTheLastSecondsOut(t *testing.T) {
 	f(0, 500, 1, 60, 0, 15)
 	f(500, 0, 3, 60, 450, 500)
 	f(20, 20, 0, 3, 0, 0) // too young to tell
-}
-
-func TestThrottled(t *testing.T) {
-	f := func(stat string, want float64, ok bool) {
-		t.Helper()
-		if s, found := throttledIn(stat); math.Abs(s-want) > 1e-9 || found != ok {
-			t.Errorf("%q: %v %v, want %v %v", stat, s, found, want, ok)
-		}
-	}
-	f("usage_usec 1\nnr_throttled 3\nthrottled_usec 2500000\n", 2.5, true)
-	f("nr_periods 9\nnr_throttled 3\nthrottled_time 2500000000\n", 2.5, true)
-	f("usage_usec 1\n", 0, false)
-	f("", 0, false)
-}
-
-func TestControlGroupsOfTheCPU(t *testing.T) {
-	f := func(groups string, want ...string) {
-		t.Helper()
-		if got := cpuGroups(groups); !slices.Contains(got, want[0]) || !slices.Contains(got, want[1]) {
-			t.Errorf("%q: %q, want among them %q", groups, got, want)
-		}
-	}
-	f("0::/system.slice/pushd.service\n", "/sys/fs/cgroup/system.slice/pushd.service", "/sys/fs/cgroup")
-	f("3:memory:/m\n2:cpu,cpuacct:/pushd\n0::/\n", "/sys/fs/cgroup/cpu,cpuacct/pushd", "/sys/fs/cgroup/cpu/pushd")
-	if got := cpuGroups("bad\n4:cpuset:/a\n"); got != nil {
-		t.Errorf("%q", got)
-	}
 }
 
 func TestAThreadNumberUsedAgain(t *testing.T) {

@@ -1,16 +1,14 @@
 package figures
 
 import (
-	"bytes"
 	"cmp"
-	"os"
 	"runtime/debug"
-	"strconv"
 	"time"
 
 	"golang.org/x/sys/unix"
 
 	"github.com/pushfleet/pushfleet/internal/decay"
+	"github.com/pushfleet/pushfleet/internal/procfs"
 	"github.com/pushfleet/pushfleet/internal/prom"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
@@ -53,8 +51,10 @@ func (u *usage) fill(s *Sample, weigh bool) {
 	}
 	u.recent(s)
 	if weigh && time.Since(u.weighed) > weighEvery {
-		b, _ := os.ReadFile("/proc/self/smaps_rollup") // without it all are 0
-		u.pss, u.own, u.weighed = 1024*field(b, "Pss:"), 1024*(field(b, "Pss_Anon:")+field(b, "Pss_Shmem:")), time.Now()
+		memory := procfs.Host().Self().Memory()
+		u.pss = memory.Sum("Pss")
+		u.own = memory.Sum("Pss_Anon", "Pss_Shmem")
+		u.weighed = time.Now()
 	}
 	m.PSSBytes, m.OwnBytes, m.RSSBytes = u.pss, u.own, prom.Resident()
 	m.HeapBytes = int64(s.Go.Heap())
@@ -79,17 +79,4 @@ func (u *usage) recent(s *Sample) {
 	p.GCPercent, p.GCPercent10 = 100*ever, 100*lately
 	p.GCPauseP99 = s.Go.Pauses.Since(then.Pauses).Quantile(0.99)
 	p.SchedP99 = s.Go.Sched.Since(then.Sched).Quantile(0.99)
-}
-
-// field finds the number behind a name at the begin of a line; 0 if there is none.
-func field(b []byte, name string) int64 {
-	for line := range bytes.Lines(b) {
-		if rest, ok := bytes.CutPrefix(line, []byte(name)); ok {
-			if f := bytes.Fields(rest); len(f) > 0 {
-				v, _ := strconv.ParseInt(string(f[0]), 10, 64)
-				return v
-			}
-		}
-	}
-	return 0
 }
