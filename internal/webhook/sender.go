@@ -1,5 +1,5 @@
-// Package webhook sends events to a back end for all protocols: it makes the requests, decides about retries, and
-// keeps the statistics. A protocol adds its body, its signature and the order of its events.
+// Package webhook sends events to a back end for all protocols: it queues them, makes the requests, decides about
+// retries, and keeps the statistics. A protocol adds its body, its signature and the order of its events.
 package webhook
 
 import (

@@ -1,7 +1,6 @@
 package webhook
 
 import (
-	"log/slog"
 	"maps"
 	"time"
 
@@ -25,8 +24,7 @@ type Stats struct {
 	began time.Time
 }
 
-// NewStats returns the statistics of an empty queue.
-func NewStats() Stats { return Stats{Dropped: map[string]uint64{}, began: time.Now()} }
+func newStats() Stats { return Stats{Dropped: map[string]uint64{}, began: time.Now()} }
 
 // Count records events that enter and leave the queue.
 func (s *Stats) Count(in, out uint32) {
@@ -43,25 +41,6 @@ func (s *Stats) Settle(events uint32, bytes int, dropped string) {
 		s.Sent += uint64(events)
 	} else {
 		s.Dropped[dropped] += uint64(events)
-	}
-}
-
-// Observe records the result of a request, and reports whether the back end has begun or ceased to fail.
-func (s *Stats) Observe(f *Failure) (changed bool) {
-	changed = (f == nil) != (s.Failing == "")
-	s.Failing = ""
-	if f != nil {
-		s.Failing = f.Text
-	}
-	return changed
-}
-
-// LogChange logs a result for which Observe has returned true. to must hold no password.
-func LogChange(log *slog.Logger, to string, f *Failure) {
-	if f != nil {
-		log.Warn("the back end is not accepting events; queueing them", "to", to, "err", f.Text)
-	} else {
-		log.Info("the back end accepts events again", "to", to)
 	}
 }
 

@@ -19,10 +19,14 @@ const (
 )
 
 func (w *Webhooks) queueOf(app string) *queue {
-	if w.queues[app] == nil {
-		w.queues[app] = &queue{app: app, sender: webhook.NewSender(w.Transport, parallelMax), stats: webhook.NewStats(), lanes: map[pusher.Channel]*lane{}}
+	q := w.queues[app]
+	if q == nil {
+		q = &queue{app: app, sender: webhook.NewSender(w.Transport, parallelMax), lanes: map[pusher.Channel]*lane{}}
+		q.Queue = webhook.NewQueue(w.ctx, &w.mu, func() (func(), time.Duration) { return w.nextRequest(q), 0 }, w.Log)
+		q.SetState(w.state)
+		w.queues[app] = q
 	}
-	return w.queues[app]
+	return q
 }
 
 // add leaves half of the queue to the events about occupancy, from which a back end keeps state.
@@ -35,47 +39,37 @@ func (w *Webhooks) add(app *pusher.App, e pusher.HookEvent) {
 	if e.Name == pusher.HookClientEvent || e.Name == pusher.HookCacheMiss || e.Name == pusher.HookCount {
 		limit /= 2
 	}
-	if q.stats.Bytes+int64(len(text)) > limit {
-		q.stats.Dropped[events.DropFull]++
+	if !q.Fits(len(text), limit) {
+		q.Dropped[events.DropFull]++
 		return
 	}
 	q.push(&queued{channel: e.Channel, text: text, at: time.Now()})
-	w.dispatch(q)
+	q.Dispatch()
 }
 
-// dispatch starts as many requests as the queue allows. The caller holds the lock.
-func (w *Webhooks) dispatch(q *queue) {
+// nextRequest is the webhook.Order of an application.
+func (w *Webhooks) nextRequest(q *queue) (send func()) {
+	if q.pauses > 0 && q.State() != webhook.Closing {
+		return nil
+	}
 	app := w.Apps.ByName(q.app)
 	most := 1
 	if app != nil && app.WebhookBatch {
 		most = batchEvents
 	}
-	for w.ctx.Err() == nil && (w.state == serving && q.pauses == 0 || w.state == closing) {
-		b := q.next(most)
-		if b == nil {
-			return
-		}
-		w.requests++
-		go w.send(q, app, b) // ended by the sender's timeout, Close or Leave
-		if !b.isRetry && !b.full(most) {
-			w.pause(q, gatherPause)
-		}
+	b := q.next(most)
+	if b == nil {
+		return nil
 	}
+	if !b.isRetry && !b.full(most) {
+		q.pause(gatherPause)
+	}
+	return func() { w.send(q, app, b) }
 }
 
-// after runs f under the lock once d has passed, and then continues with the queue.
-func (w *Webhooks) after(q *queue, d time.Duration, f func()) {
-	time.AfterFunc(d, func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		f()
-		w.dispatch(q)
-	})
-}
-
-func (w *Webhooks) pause(q *queue, d time.Duration) {
+func (q *queue) pause(d time.Duration) {
 	q.pauses++
-	w.after(q, d, func() { q.pauses-- })
+	q.After(d, func() { q.pauses-- })
 }
 
 // send makes one request. app is nil if the application has been removed.
@@ -89,16 +83,10 @@ func (w *Webhooks) send(q *queue, app *pusher.App, b *batch) {
 	if failure != nil {
 		q.sender.Disconnect()
 	}
+	q.Report(to, failure)
 	w.mu.Lock()
-	changed := w.ctx.Err() == nil && q.stats.Observe(failure)
+	defer w.mu.Unlock()
 	w.settle(q, b, failure)
-	w.dispatch(q)
-	w.requests--
-	w.idle.Broadcast()
-	w.mu.Unlock()
-	if changed {
-		webhook.LogChange(w.Log, to, failure)
-	}
 }
 
 // settle removes the events of a request, or schedules their retries.
@@ -115,19 +103,12 @@ func (w *Webhooks) settle(q *queue, b *batch, failure *webhook.Failure) {
 		if giveUp {
 			q.advance(l, events.DropRefused)
 		} else {
-			w.after(q, pause, func() { q.due = append(q.due, l) })
+			q.After(pause, func() { q.due = append(q.due, l) })
 		}
 	}
-	w.after(q, failurePause, func() { q.release(b) })
+	q.After(failurePause, func() { q.release(b) })
 	if failure.After > 0 {
-		w.pause(q, failure.After)
-	}
-}
-
-// awaitRequests returns when no request is running. The caller holds the lock.
-func (w *Webhooks) awaitRequests() {
-	for w.requests > 0 {
-		w.idle.Wait()
+		q.pause(failure.After)
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/webhook"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/pusher"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
@@ -28,7 +29,7 @@ type eventRecord struct {
 // requests that are under way.
 func (w *Webhooks) HandOver(l *handover.Link) error {
 	w.mu.Lock()
-	w.setState(held)
+	w.setState(webhook.Held)
 	var records []handover.Enc
 	for subject, left := range w.present {
 		if !left.IsZero() {
@@ -70,14 +71,14 @@ func (w *Webhooks) TakeOver(record []byte) error {
 func (w *Webhooks) Release() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.setState(serving)
+	w.setState(webhook.Serving)
 }
 
 // Leave stops without sending the remaining events.
 func (w *Webhooks) Leave() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.setState(held)
+	w.setState(webhook.Held)
 	w.cancel()
 	w.awaitRequests()
 }

@@ -3,13 +3,16 @@ package pusher
 import (
 	"context"
 	"log/slog"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/redact"
+	"github.com/pushfleet/pushfleet/internal/webhook"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/pusher"
 )
 
@@ -41,23 +44,12 @@ type Webhooks struct {
 	cancel context.CancelFunc
 
 	mu        sync.Mutex
-	state     state
-	requests  int                  // that are running
-	idle      sync.Cond            // signals the end of a request
+	state     webhook.State        // of all queues; while they prepare, subjects come from the predecessor, which has reported them
 	present   map[string]time.Time // subjects on this node, with the time at which they left, if they have
 	leaving   []departure          // in order; those that have returned are still listed
 	inherited []string             // subjects that were leaving in the predecessor
 	queues    map[string]*queue    // by application
 }
-
-type state uint8
-
-const (
-	preparing state = iota // subjects come from the predecessor, which has reported them
-	serving
-	held // a successor has been given the state
-	closing
-)
 
 type departure struct {
 	subject string
@@ -74,7 +66,6 @@ func IsSubject(name string) bool { return strings.HasPrefix(name, marker) }
 // NewWebhooks returns Webhooks that send nothing until Start.
 func NewWebhooks(c WebhookConfig) *Webhooks {
 	w := &Webhooks{WebhookConfig: c, present: map[string]time.Time{}, queues: map[string]*queue{}}
-	w.idle.L = &w.mu
 	w.ctx, w.cancel = context.WithCancel(context.Background())
 	return w
 }
@@ -89,7 +80,7 @@ func (w *Webhooks) Start() {
 		}
 	}
 	w.inherited = nil
-	w.setState(serving)
+	w.setState(webhook.Serving)
 }
 
 // GroupTurn says that a group has its first member on this node, or none any more.
@@ -113,10 +104,10 @@ func (w *Webhooks) turn(subject string, present, wanted bool) {
 	switch {
 	case !known && !(present && wanted):
 	case present:
-		if w.present[subject] = (time.Time{}); !known && w.state != preparing {
+		if w.present[subject] = (time.Time{}); !known && w.state != webhook.Preparing {
 			w.changed(subject, true)
 		}
-	case w.state == preparing:
+	case w.state == webhook.Preparing:
 		delete(w.present, subject)
 	default:
 		w.depart(subject)
@@ -132,7 +123,7 @@ func (w *Webhooks) depart(subject string) {
 func (w *Webhooks) Expire() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.state == serving {
+	if w.state == webhook.Serving {
 		w.expire(returnGrace)
 	}
 }
@@ -202,7 +193,7 @@ func (w *Webhooks) Figures(name string) *pushdapi.Events {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	q := w.queueOf(name)
-	stats := q.stats.Snapshot()
+	stats := q.Snapshot()
 	if first := q.all.Front(); first != nil {
 		stats.Oldest = time.Since(first.Value.(*queued).at)
 	} else {
@@ -219,7 +210,7 @@ func (w *Webhooks) Close(ctx context.Context) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.expire(0)
-	w.setState(closing)
+	w.setState(webhook.Closing)
 	w.awaitRequests()
 	w.cancel()
 	for name, q := range w.queues {
@@ -230,9 +221,16 @@ func (w *Webhooks) Close(ctx context.Context) {
 	}
 }
 
-func (w *Webhooks) setState(s state) {
+func (w *Webhooks) setState(s webhook.State) {
 	w.state = s
 	for _, q := range w.queues {
-		w.dispatch(q)
+		q.SetState(s)
+	}
+}
+
+// awaitRequests returns when no request is running. The caller holds the lock.
+func (w *Webhooks) awaitRequests() {
+	for _, q := range slices.Collect(maps.Values(w.queues)) { // the map can grow during the wait
+		q.AwaitRequests()
 	}
 }

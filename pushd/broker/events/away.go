@@ -3,6 +3,8 @@ package events
 import (
 	"strconv"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/webhook"
 )
 
 // leaveAfter is how long a user or group is away before that is told: clients come back
@@ -126,14 +128,11 @@ func (f *Feed) watch() {
 		case <-timer.C:
 		}
 		f.mu.Lock()
-		for !f.held && len(f.away.order) > 0 && time.Since(f.away.order[0].at) >= leaveAfter {
+		serving := f.queue.State() == webhook.Serving
+		for serving && len(f.away.order) > 0 && time.Since(f.away.order[0].at) >= leaveAfter {
 			f.leave()
 		}
-		if f.closing {
-			f.mu.Unlock()
-			return
-		}
-		if !f.held && len(f.away.order) > 0 {
+		if serving && len(f.away.order) > 0 {
 			timer.Reset(time.Until(f.away.order[0].at.Add(leaveAfter)))
 		}
 		f.mu.Unlock()

@@ -61,23 +61,24 @@ type Feed struct {
 	Config
 	to      string // URL for people, without its password
 	sender  *webhook.Sender
-	wake    chan struct{}
-	left    chan struct{} // holds one when somebody has left
-	running sync.WaitGroup
+	left    chan struct{}  // holds one when somebody has left
+	running sync.WaitGroup // of watch
 	ctx     context.Context
 	end     context.CancelFunc
 
 	mu      sync.Mutex
 	on      bool // events are taken
-	held    bool // a successor has been told what waits
-	closing bool // no more events come
 	gone    bool // the back end wants none
 	seq     uint64
 	order   uint64 // of the last event for the whole fleet that was decided here
 	waiting []*request
 	aside   aside
 	away    away
-	stats   webhook.Stats
+	queue   *webhook.Queue
+
+	sending bool          // a request is under way
+	retry   webhook.Retry // of the first request in waiting
+	retryAt time.Time
 
 	wanted     Target // see retarget
 	retargeted bool   // the sender has yet to adopt wanted
@@ -97,9 +98,10 @@ type request struct {
 
 // New makes a feed; Start starts it. The target must have been loaded.
 func New(c Config) *Feed {
-	f := &Feed{Config: c, wanted: c.Target, wake: make(chan struct{}, 1), left: make(chan struct{}, 1), stats: webhook.NewStats()}
+	f := &Feed{Config: c, wanted: c.Target, left: make(chan struct{}, 1)}
 	f.useTarget(c.Target)
 	f.ctx, f.end = context.WithCancel(context.Background())
+	f.queue = webhook.NewQueue(f.ctx, &f.mu, f.nextRequest, c.Log)
 	f.away.since = map[name]time.Time{}
 	return f
 }
@@ -111,8 +113,8 @@ func (f *Feed) Start() {
 	if f.seq == 0 {
 		f.add("node.started", time.Now(), nil)
 	}
+	f.queue.SetState(webhook.Serving)
 	f.mu.Unlock()
-	f.running.Go(f.send)
 	f.running.Go(f.watch)
 }
 
@@ -143,8 +145,8 @@ func (f *Feed) Up(from Sender, data, ref []byte) error {
 	switch {
 	case f.gone || !f.on:
 		return ErrGone
-	case f.stats.Bytes+int64(len(text)) > f.Knobs.Bytes.Get():
-		f.stats.Busy++
+	case !f.queue.Fits(len(text), f.Knobs.Bytes.Get()):
+		f.queue.Busy++
 		return ErrBusy
 	}
 	f.add("up", time.Now(), text)
@@ -162,9 +164,9 @@ func (f *Feed) Acked(user string, seq uint64) {
 func (f *Feed) note(kind string, at time.Time, text []byte) {
 	switch {
 	case !f.on || f.gone:
-	case f.stats.Bytes+int64(len(text)) > f.Knobs.Bytes.Get()/2:
+	case !f.queue.Fits(len(text), f.Knobs.Bytes.Get()/2):
 		f.seq++
-		f.stats.Dropped[DropFull]++
+		f.queue.Dropped[DropFull]++
 	default:
 		f.add(kind, at, text)
 	}
@@ -198,10 +200,9 @@ func (f *Feed) add(kind string, at time.Time, more []byte) {
 	r.text = append(at.UTC().AppendFormat(r.text, timeForm), '"')
 	r.text = append(append(r.text, more...), '}')
 	r.events++
-	f.stats.Bytes += int64(len(r.text) - before)
-	f.stats.Count(1, 0)
+	f.queue.Enter(1, len(r.text)-before)
 	if r.events == 1 || len(r.text) >= bodySize {
-		rouse(f.wake)
+		f.queue.Dispatch()
 	}
 }
 
@@ -210,25 +211,6 @@ func rouse(c chan struct{}) {
 	case c <- struct{}{}:
 	default:
 	}
-}
-
-// next returns the request that is to be sent now; nil with how long to wait, which is
-// for ever if 0.
-func (f *Feed) next() (*request, time.Duration) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	if f.held {
-		return nil, 0
-	}
-	if r, wait := f.aside.due(); r != nil || len(f.waiting) == 0 {
-		return r, wait
-	}
-	r := f.waiting[0]
-	if rest := time.Until(r.at.Add(gather)); rest > 0 && len(f.waiting) == 1 && len(r.text) < bodySize && !f.closing && !r.closed {
-		return nil, rest
-	}
-	r.closed = true
-	return r, 0
 }
 
 // settle takes a request off, which is the first.
@@ -244,7 +226,7 @@ func (f *Feed) settle(r *request, dropped string) {
 
 // account counts a request that waits no longer: sent, or dropped for a reason.
 func (f *Feed) account(r *request, dropped string) {
-	f.stats.Settle(r.events, len(r.text), dropped)
+	f.queue.Settle(r.events, len(r.text), dropped)
 }
 
 // To is where events go, without a password.
@@ -258,7 +240,7 @@ func (f *Feed) To() string {
 func (f *Feed) Stats() webhook.Stats {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	s := f.stats.Snapshot()
+	s := f.queue.Snapshot()
 	s.Gone = f.gone
 	if len(f.waiting) > 0 {
 		s.Oldest = time.Since(f.waiting[0].at)
@@ -273,7 +255,10 @@ func (f *Feed) finish() uint64 {
 	if f.on && !f.gone {
 		f.add("node.stopped", time.Now(), nil)
 	}
-	f.on, f.closing = false, true
+	f.on = false
+	if f.queue.State() == webhook.Serving {
+		f.queue.SetState(webhook.Closing)
+	}
 	return f.seq
 }
 
@@ -282,11 +267,22 @@ func (f *Feed) finish() uint64 {
 // are lost.
 func (f *Feed) Close(ctx context.Context) (lost int) {
 	f.finish()
-	rouse(f.wake)
-	rouse(f.left)
 	stop := context.AfterFunc(ctx, f.end)
 	defer stop()
-	f.running.Wait()
+	f.mu.Lock()
+	f.queue.AwaitRequests()
+	lost = int(f.queue.Events)
+	f.mu.Unlock()
+	f.halt()
+	return lost
+}
+
+// halt cancels the request under way, and waits for the feed's goroutines.
+func (f *Feed) halt() {
 	f.end()
-	return int(f.stats.Events)
+	f.running.Wait()
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.queue.AwaitRequests()
+	f.sender.Disconnect()
 }

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/webhook"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
@@ -54,9 +55,9 @@ type absenceRecord struct {
 func (f *Feed) HandOver(l *handover.Link) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.held = true
-	counters := feedRecord{seq: f.seq, sent: f.stats.Sent, retries: f.stats.Retries, busy: f.stats.Busy}
-	for reason, n := range f.stats.Dropped {
+	f.queue.SetState(webhook.Held)
+	counters := feedRecord{seq: f.seq, sent: f.queue.Sent, retries: f.queue.Retries, busy: f.queue.Busy}
+	for reason, n := range f.queue.Dropped {
 		counters.dropped = append(counters.dropped, droppedRecord{reason, n})
 	}
 	if err := f.put(l, counters); err != nil {
@@ -97,9 +98,10 @@ func AppOf(record []byte) string {
 // Release has a node go on that nobody has succeeded.
 func (f *Feed) Release() {
 	f.mu.Lock()
-	f.held = false
+	if f.queue.State() == webhook.Held {
+		f.queue.SetState(webhook.Serving)
+	}
 	f.mu.Unlock()
-	rouse(f.wake)
 	rouse(f.left)
 }
 
@@ -108,8 +110,7 @@ func (f *Feed) Leave() {
 	f.mu.Lock()
 	f.on = false
 	f.mu.Unlock()
-	f.end()
-	f.running.Wait()
+	f.halt()
 }
 
 // TakeOver reads a record of HandOver, before Start.
@@ -121,11 +122,11 @@ func (f *Feed) TakeOver(record []byte) error {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.seq = cmp.Or(saved.seq, f.seq)
-	f.stats.Sent += saved.sent
-	f.stats.Retries += saved.retries
-	f.stats.Busy += saved.busy
+	f.queue.Sent += saved.sent
+	f.queue.Retries += saved.retries
+	f.queue.Busy += saved.busy
 	for _, d := range saved.dropped {
-		f.stats.Dropped[d.reason] += d.count
+		f.queue.Dropped[d.reason] += d.count
 	}
 	for _, r := range saved.requests {
 		f.restoreRequest(r)
@@ -146,6 +147,5 @@ func (f *Feed) restoreRequest(saved requestRecord) {
 	} else {
 		f.aside.push(r)
 	}
-	f.stats.Bytes += int64(len(r.text))
-	f.stats.Count(r.events, 0)
+	f.queue.Enter(r.events, len(r.text))
 }

@@ -48,7 +48,7 @@ func (f *Feed) isolate(r *request, refusals int, why *webhook.Failure) bool {
 			return false
 		}
 		if again := f.attempt(r); again == nil { // the back end has just recovered
-			f.tell(nil)
+			f.queue.Report(f.to, nil)
 			f.settle(r, "")
 			return true
 		} else if !again.Refused || again.Gone {
@@ -81,7 +81,7 @@ func (f *Feed) split(r *request) bool {
 		return &request{id: rand.Text(), events: events, text: bytes.Clone(text), at: r.at, closed: true, part: true}
 	}
 	f.waiting = slices.Replace(f.waiting, 0, 1, part(r.text[:comma], half), part(r.text[comma+1:], r.events-half))
-	f.stats.Bytes -= int64(len(","))
+	f.queue.Bytes -= int64(len(","))
 	return true
 }
 
@@ -154,12 +154,12 @@ func (f *Feed) retryAside(r *request) {
 		return
 	}
 	if why == nil {
-		f.tell(nil)
+		f.queue.Report(f.to, nil)
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	a := &f.aside
-	f.stats.Retries++
+	f.queue.Retries++
 	a.pop()
 	a.tried = time.Now()
 	switch {

@@ -9,125 +9,102 @@ import (
 	"github.com/pushfleet/pushfleet/internal/webhook"
 )
 
-// send sends one request after the other, until the feed ends.
-func (f *Feed) send() {
-	defer func() { f.sender.Disconnect() }()
-	for f.ctx.Err() == nil {
-		r, wait := f.next()
-		if r != nil && !r.refused.IsZero() {
-			f.retryAside(r)
-			continue
-		}
-		if r != nil {
-			f.deliver(r)
-			continue
-		}
-		if f.over() {
-			return
-		}
-		var timer <-chan time.Time
-		if wait > 0 {
-			timer = time.After(wait)
-		}
-		select {
-		case <-f.ctx.Done():
-		case <-f.wake:
-		case <-timer:
-		}
+// nextRequest is the webhook.Order of a feed: one request at a time, and none overtakes a request that has failed.
+func (f *Feed) nextRequest() (send func(), wait time.Duration) {
+	if f.sending {
+		return nil, 0
 	}
+	r, wait := f.due()
+	if r == nil {
+		return nil, wait
+	}
+	f.sending = true
+	r.closed = true
+	if f.retry.Failures > 0 {
+		f.queue.Retries++
+	}
+	retry := f.retry
+	return func() { f.send(r, retry) }, 0
 }
 
-func (f *Feed) over() bool {
+// due returns the request to send now; else nil and the time until then, 0 for never.
+func (f *Feed) due() (*request, time.Duration) {
+	closing := f.queue.State() == webhook.Closing
+	if f.retry.Failures > 0 {
+		pause := time.Until(f.retryAt)
+		switch {
+		case closing: // a node that stops does not wait for a back end that fails
+			return nil, 0
+		case pause > 0 && !f.retargeted:
+			return nil, pause
+		}
+		return f.waiting[0], 0
+	}
+	if r, wait := f.aside.due(); r != nil || len(f.waiting) == 0 {
+		return r, wait
+	}
+	r := f.waiting[0]
+	gathering := len(f.waiting) == 1 && len(r.text) < bodySize && !closing && !r.closed
+	if rest := time.Until(r.at.Add(gather)); rest > 0 && gathering {
+		return nil, rest
+	}
+	return r, 0
+}
+
+// send makes one attempt at a request that has had the given earlier attempts.
+func (f *Feed) send(r *request, retry webhook.Retry) {
+	var pause time.Duration
+	done := true
+	if r.refused.IsZero() {
+		pause, done = f.deliver(r, &retry)
+	} else {
+		f.retryAside(r)
+	}
+	if done {
+		retry = webhook.Retry{}
+	} else {
+		f.sender.Disconnect()
+	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return f.closing && len(f.waiting) == 0
+	f.sending = false
+	f.retry = retry
+	f.retryAt = time.Now().Add(pause)
 }
 
-// deliver sends a request until it was taken or given up, or the feed ends.
-func (f *Feed) deliver(r *request) {
-	var retry webhook.Retry
-	for f.ctx.Err() == nil {
-		if retry.Failures > 0 {
-			f.mu.Lock()
-			f.stats.Retries++
-			f.mu.Unlock()
-		}
-		why := f.attempt(r)
-		if f.ctx.Err() != nil && why != nil {
-			return
-		}
-		f.tell(why)
-		switch {
-		case why == nil:
-			f.settle(r, "")
-			return
-		case why.Gone:
-			f.stop()
-			return
-		}
-		wait, giveUp := retry.Failed(why, f.Knobs.Retry.Get())
-		if giveUp {
-			f.Log.Error("dropped events that the back end keeps rejecting", "to", f.to, "events", r.events, "webhook_id", r.id, "answer", why.Text)
-			f.settle(r, DropRefused)
-			return
-		}
-		isolated := why.Refused && f.isolate(r, retry.Refusals, why)
-		if isolated {
-			return
-		}
-		f.sender.Disconnect()
-		if !f.pause(wait) {
-			return
-		}
+// deliver sends the first request in waiting. Unless the request is done, it is due again after the pause.
+func (f *Feed) deliver(r *request, retry *webhook.Retry) (pause time.Duration, done bool) {
+	why := f.attempt(r)
+	f.queue.Report(f.to, why)
+	switch {
+	case why == nil:
+		f.settle(r, "")
+		return 0, true
+	case f.ctx.Err() != nil:
+		return 0, false
+	case why.Gone:
+		f.stop()
+		return 0, true
 	}
-}
-
-// pause waits before the next try; false tells that there is none.
-func (f *Feed) pause(wait time.Duration) bool {
-	timer := time.NewTimer(wait)
-	defer timer.Stop()
-	for {
-		f.mu.Lock()
-		closing, held, retargeted := f.closing, f.held, f.retargeted
-		f.mu.Unlock()
-		if closing {
-			f.end() // a node that stops does not wait for a back end that fails
-		}
-		if closing || held {
-			return false
-		}
-		if retargeted {
-			return true
-		}
-		select {
-		case <-f.ctx.Done():
-			return false
-		case <-timer.C:
-			return true
-		case <-f.wake:
-		}
+	pause, giveUp := retry.Failed(why, f.Knobs.Retry.Get())
+	if giveUp {
+		f.Log.Error("dropped events that the back end keeps rejecting", "to", f.to, "events", r.events, "webhook_id", r.id, "answer", why.Text)
+		f.settle(r, DropRefused)
+		return 0, true
 	}
-}
-
-// tell keeps the state of the back end, and logs when it changes.
-func (f *Feed) tell(why *webhook.Failure) {
-	f.mu.Lock()
-	changed := f.stats.Observe(why)
-	f.mu.Unlock()
-	if changed {
-		webhook.LogChange(f.Log, f.to, why)
-	}
+	done = why.Refused && f.isolate(r, retry.Refusals, why)
+	return pause, done
 }
 
 // stop ends all for a back end that wants no more.
 func (f *Feed) stop() {
 	f.mu.Lock()
 	f.gone = true
-	lost := f.stats.Events
-	f.stats.Dropped[DropGone] += uint64(lost)
-	f.waiting, f.away, f.stats.Bytes = nil, away{since: map[name]time.Time{}}, 0
+	lost := f.queue.Events
+	f.queue.Dropped[DropGone] += uint64(lost)
+	f.waiting, f.away, f.queue.Bytes = nil, away{since: map[name]time.Time{}}, 0
 	f.aside = aside{}
-	f.stats.Count(0, lost)
+	f.queue.Count(0, lost)
 	f.mu.Unlock()
 	f.Log.Error("the back end responded with 410; no more events are sent until the node restarts or the URL changes", "to", f.to, "dropped", lost)
 }

@@ -43,11 +43,11 @@ func (f *Feed) retarget(t Target) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if t.URL != f.wanted.URL {
-		f.gone, f.stats.Failing = false, ""
+		f.gone, f.queue.Failing = false, ""
 	}
 	if !reflect.DeepEqual(t, f.wanted) {
 		f.wanted, f.retargeted = t, true
-		rouse(f.wake)
+		f.queue.Dispatch()
 	}
 }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/webhook"
 )
 
 var errFull = errors.New("the event queue is more than half full, so unacked events are postponed")
@@ -42,9 +44,9 @@ func (f *Feed) Unacked(user string, seq uint64, tail []byte) (done func() bool, 
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	switch {
-	case f.gone || !f.on || f.held:
+	case f.gone || !f.on || f.queue.State() == webhook.Held:
 		return nil, ErrGone
-	case f.stats.Bytes > 0 && f.stats.Bytes+int64(len(text)) > f.Knobs.Bytes.Get()/2:
+	case f.queue.Bytes > 0 && !f.queue.Fits(len(text), f.Knobs.Bytes.Get()/2):
 		return nil, errFull
 	}
 	f.add("unacked", time.Now(), text)

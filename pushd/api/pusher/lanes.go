@@ -31,11 +31,11 @@ type lane struct {
 	retry   webhook.Retry // of the first event
 }
 
-// queue holds the events of one application. Webhooks.mu guards it.
+// queue holds the events of one application, in the order that the Pusher protocol promises. Webhooks.mu guards it.
 type queue struct {
+	*webhook.Queue
 	app    string
 	sender *webhook.Sender
-	stats  webhook.Stats
 	all    list.List // of *queued, oldest first
 	lanes  map[pusher.Channel]*lane
 
@@ -75,8 +75,7 @@ func (q *queue) push(e *queued) {
 	}
 	l.events = append(l.events, e)
 	e.element = q.all.PushBack(e)
-	q.stats.Bytes += int64(len(e.text))
-	q.stats.Count(1, 0)
+	q.Enter(1, len(e.text))
 }
 
 // next returns up to most events to send now, or nil. A retry goes alone, so that an event that the back end cannot
@@ -89,7 +88,7 @@ func (q *queue) next(most int) *batch {
 	q.running++
 	if b.isRetry {
 		q.retrying++
-		q.stats.Retries++
+		q.Retries++
 		b.take(&q.due, 1)
 		return &b
 	}
@@ -112,7 +111,7 @@ func (q *queue) advance(l *lane, dropped string) {
 	channel := l.events[0].channel
 	for _, e := range l.events[:l.sending] {
 		q.all.Remove(e.element)
-		q.stats.Settle(1, len(e.text), dropped)
+		q.Settle(1, len(e.text), dropped)
 	}
 	clear(l.events[:l.sending])
 	*l = lane{events: l.events[l.sending:]}
