@@ -1,191 +1,85 @@
 package broker
 
 import (
-	"cmp"
 	"math/rand/v2"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/backoff"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/teewire"
-	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
 	"github.com/pushfleet/pushfleet/pushd/meter/history"
-	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
 )
 
-// batch collects the items of some messages by loop, so that each loop is posted to and woken only once. It
-// belongs to one goroutine.
+// batch delivers messages to this node's connections. It collects their items by loop, so that each loop is posted to
+// and woken only once. An intake fills it with the messages of a publisher, and a relayBatch with those of an owner.
+// It belongs to one goroutine.
 type batch struct {
 	p       *Broker
 	at      int64            // time of publish, ns
 	receipt *receipt.Receipt // nil if no publisher waits
+	source  source
 	items   [][]reactor.Item // by loop
-	handles []push.Handle
-	text    []byte // see sum
+	mark    uint64           // see nextMark
 	tally   Counts
-
-	mark    uint64            // fleet-wide ID of the last message
-	passed  []routing.Message // for the owners
-	body    []byte            // for encoding a message in passed
-	relay   *relayed          // set if the messages come from an owner
-	here    bool              // the messages are for this node only
-	corked  bool              // see Broker.Start
-	patient bool              // see routing.Batch
-	transit slab.Age          // of the message that the relay is adding
-
-	token   string // of the publisher
-	sole    bool   // the call has one message
 	history history.Writer
-	meter   *traffic.Meter // nil: the messages are not counted
-	sampler traffic.Sampler
 
+	// Reused memory.
+	handles  []push.Handle
+	text     []byte          // see sum
 	mirrored teewire.Message // a local one would escape to the heap
 	scratch  []byte
 }
 
-func (p *Broker) newBatch() *batch {
-	return &batch{p: p, mark: rand.Uint64(), items: make([][]reactor.Item, p.Loops.Count()), history: history.Writer{Log: p.History}}
+// source is how the history and the traces describe where a batch's messages come from.
+type source struct {
+	hop   Hop
+	flags history.Flags
+	token string // of the publisher
 }
 
-// begin starts a batch whose messages count as published now.
-func (b *batch) begin(r *receipt.Receipt) { b.beginAt(b.p.Clock(), r) }
-
-func (b *batch) beginAt(now int64, r *receipt.Receipt) {
-	b.at, b.receipt, b.tally = now, r, Counts{}
+func (p *Broker) newBatch() batch {
+	return batch{p: p, mark: rand.Uint64(), items: make([][]reactor.Item, p.Loops.Count()), history: history.Writer{Log: p.History}}
 }
 
-// add routes one parsed message to its users, its groups or everybody.
-func (b *batch) add(s *message.Message) {
-	switch {
-	case s.User.Given():
-		b.toUser(s, &s.User)
-	case len(s.Users) > 0:
-		before := b.receipt.Counts()
-		for i := range s.Users {
-			if (i+1)%storeStep == 0 && b.p.stores(s) {
-				b.keepPaceWithStore(&before)
-			}
-			b.toUser(s, &s.Users[i])
-		}
-	case len(s.Groups) > 0:
-		for _, s.Group = range s.Groups {
-			b.toMany(s)
-		}
-		s.Group = message.Text{}
-	default:
-		b.toMany(s)
-	}
+// begin starts a batch whose messages count as published at a time.
+func (b *batch) begin(now int64, r *receipt.Receipt) {
+	b.at = now
+	b.receipt = r
+	b.tally = Counts{}
 }
 
-func (b *batch) toUser(s *message.Message, user *message.Text) {
-	b.measure(user, &message.Text{})
-	if b.relay == nil && push.IsTestUser(user.Val) {
-		b.tally.Probes++
-	}
-	if b.p.stores(s) {
-		b.store(s, user)
-		return
-	}
-	b.countUnstored(s)
-	if b.passes() {
-		b.pass(s, user)
-		return
-	}
-	msg, ok := b.encode(s, user)
-	if !ok {
-		return
-	}
-	var mark uint64
-	switch {
-	case b.relay != nil:
-		mark = b.relay.mark
-	case b.p.Fleet != nil && !b.here:
-		b.mark++
-		mark = b.mark
-	}
+// deliverToUser adds an encoded message for a user's connections. mark is its ID in the replay buffers, or 0.
+func (b *batch) deliverToUser(s *message.Message, user *message.Text, msg slab.Ref, mark uint64) message.Outcome {
 	handles, pos, o := b.p.Router.Route(user.Val, msg, mark, b.handles[:0])
 	b.handles = handles
-	b.tally.Published++
-	b.found(user, o)
-	b.recordRouted(s, user, o)
 	b.retain(msg, len(handles))
 	for _, h := range handles {
 		b.put(h.Loop(), reactor.Item{H: h, Msg: msg, Pos: pos})
 	}
 	if t := b.p.trace.Load(); t != nil {
-		(*t)(user.Val, s, b.hop(), o, push.DropNone)
+		(*t)(user.Val, s, b.source.hop, o, push.DropNone)
 	}
+	return o
 }
 
-func (b *batch) toMany(s *message.Message) {
-	b.measure(&message.Text{}, &s.Group)
-	if b.p.stores(s) {
-		b.store(s, nil)
-		return
-	}
-	b.countUnstored(s)
-	if b.passes() {
-		b.pass(s, nil)
-		return
-	}
-	msg, ok := b.encode(s, nil)
-	if !ok {
-		return
-	}
-	if b.tally.Published++; s.Retain {
-		b.keepLast(s) // first, so that a subscriber who misses the message finds the value
-	}
-	o := message.Routed
-	msg, route := b.p.Router.SendLogged(s.Group.Val, msg, b.groupMark())
+// deliverToMany logs an encoded message under a mark, and adds it for a group's members or for everybody.
+func (b *batch) deliverToMany(s *message.Message, msg slab.Ref, mark uint64) message.Outcome {
+	msg, route := b.p.Router.SendLogged(s.Group.Val, msg, mark)
 	if b.toGroup(route, msg) == 0 {
-		o = message.Absent
 		b.p.Router.Activity.Discount()
+		return message.Absent
 	}
-	b.found(nil, o)
-	b.recordRouted(s, nil, o)
+	return message.Routed
 }
 
-func (b *batch) hop() Hop {
-	if b.relay != nil && !b.relay.from.Own {
-		return HopFromFleet
-	}
-	return HopHere
-}
-
-// found records the outcome of routing a message on this node.
-func (b *batch) found(user *message.Text, o message.Outcome) {
-	switch {
-	case b.relay != nil:
-		b.relay.results = append(b.relay.results, o)
-	case user != nil:
-		b.absent(o)
-	case o == message.Absent:
-		b.tally.Unheard++
-	}
-}
-
-// absent counts a user who has no connection.
-func (b *batch) absent(o message.Outcome) {
-	switch o {
-	case message.Kept:
-		b.tally.Kept++
-		fallthrough
-	case message.Absent:
-		b.tally.Absent++
-	}
-}
-
-// groupMark names the next group message in the logs. A message that has not come through an owner gets a
-// mark of this node, so the positions here then differ from those of other gateways.
-func (b *batch) groupMark() uint64 {
-	if b.relay != nil && b.relay.mark != 0 {
-		return b.relay.mark
-	}
+// nextMark returns a fleet-wide ID for a message. If a group message has not come through an owner, each gateway
+// gives it another one, so their positions differ.
+func (b *batch) nextMark() uint64 {
 	b.mark++
 	return b.mark
 }
@@ -238,20 +132,17 @@ func (b *batch) drop(s *message.Message, user *message.Text, why push.DropReason
 	b.receipt.Count(why, 1)
 	b.record(s, user, history.Dropped, why)
 	if user == nil {
-		if why == push.DropMemory && b.relay != nil && len(s.Group.Val) > 0 { // the other gateways have logged it
-			b.p.Router.Logs.Interrupt(s.Group.Val)
-		}
 		return
 	}
 	b.p.refused.add(user.Val, why)
 	if t := b.p.trace.Load(); t != nil {
-		(*t)(user.Val, s, b.hop(), message.Absent, why)
+		(*t)(user.Val, s, b.source.hop, message.Absent, why)
 	}
 }
 
-// encode mirrors a message and encodes the shared part of its frame. It returns false if the message is dropped as
-// a duplicate or for lack of memory.
-func (b *batch) encode(s *message.Message, user *message.Text) (slab.Ref, bool) {
+// encode mirrors a message and encodes the shared part of its frame. It drops a duplicate, or a message for which
+// there is no memory, and then returns the reason. transit is the time that the message has spent on other nodes.
+func (b *batch) encode(s *message.Message, user *message.Text, transit slab.Age) (slab.Ref, push.DropReason) {
 	if b.mirrors() {
 		b.mirror(s, user)
 	}
@@ -259,13 +150,13 @@ func (b *batch) encode(s *message.Message, user *message.Text) (slab.Ref, bool) 
 	if to == nil {
 		to, kind = &s.Group, targetGroup
 	}
-	meta := slab.Meta{At: b.at, Transit: b.transit, Class: s.Class}
+	meta := slab.Meta{At: b.at, Transit: transit, Class: s.Class}
 	now := reactor.MS(b.at)
 	if window := b.p.Knobs.DedupWindow.Get(); window > 0 && s.ID.Given() {
 		place, seen := b.p.dedup.remember(max(1, b.sum(to.Val, s.ID.Val)), kind, now, uint32(window/time.Millisecond))
 		if seen {
 			b.drop(s, user, push.DropDuplicate)
-			return 0, false
+			return 0, push.DropDuplicate
 		}
 		meta.ID = place
 	}
@@ -281,10 +172,10 @@ func (b *batch) encode(s *message.Message, user *message.Text) (slab.Ref, bool) 
 			b.p.dedup.forget(meta.ID, now)
 		}
 		b.drop(s, user, push.DropMemory)
-		return 0, false
+		return 0, push.DropMemory
 	}
 	s.AppendTail(tail[:0], user)
-	return msg, true
+	return msg, push.DropNone
 }
 
 // coalescingKey is equal for messages with the same key and target, which replace each other in a queue. It is never 0.
@@ -302,21 +193,30 @@ func (b *batch) sum(x, y []byte) uint64 {
 	return b.p.secret.Sum(b.text)
 }
 
-// post passes the batch to the loops and the other nodes. It retries full queues until wait is over, and then
-// drops the rest. The caller holds a slot of publish.concurrency, which post gives up while it waits.
-func (b *batch) post(wait time.Duration) {
+// post passes the batch to the loops. It retries full queues for publish.inbox_wait, and then drops the rest.
+// The caller holds a slot of publish.concurrency, which post gives up while it waits.
+func (b *batch) post() {
+	o := b.beginPost()
+	b.postItems(&o, false)
+	b.endPost()
+}
+
+func (b *batch) beginPost() offer {
 	b.history.Flush() // before any later step is recorded
-	o := offer{b: b, wait: wait}
-	b.receipt.Expect(uint32(len(b.passed)))
-	away := b.passOn(b.passed)
+	return offer{p: b.p, wait: b.p.Knobs.InboxWait.Get()}
+}
+
+// postItems wakes a loop only for a full queue if corked is set; see Broker.Start.
+func (b *batch) postItems(o *offer, corked bool) {
 	for loop, items := range b.items {
 		if len(items) == 0 {
 			continue
 		}
 		b.receipt.Expect(uint32(len(items)))
 		rest := items
-		if b.corked {
-			if rest = rest[b.p.Loops.Queue(loop, rest):]; len(rest) > 0 {
+		if corked {
+			rest = rest[b.p.Loops.Queue(loop, rest):]
+			if len(rest) > 0 {
 				b.p.Loops.Flush(loop)
 			}
 		}
@@ -329,22 +229,16 @@ func (b *batch) post(wait time.Duration) {
 		b.refuse(loop, rest)
 		b.items[loop] = items[:0]
 	}
-	for len(away) > 0 && o.again() {
-		away = b.passOn(away)
-	}
-	b.refusePassed(away)
+}
+
+func (b *batch) endPost() {
 	b.history.Flush()
-	b.receipt.Count(receipt.Absent, uint32(b.tally.Absent-b.tally.Kept))
-	b.receipt.Count(receipt.Kept, uint32(b.tally.Kept))
-	if b.relay != nil {
-		b.tally.Published, b.tally.Absent, b.tally.Kept = 0, 0, 0 // the entry node counts them
-	}
 	b.p.count(&b.tally)
 }
 
 // offer is the backoff for full queues.
 type offer struct {
-	b     *batch
+	p     *Broker
 	wait  time.Duration
 	until time.Time
 	pause time.Duration
@@ -352,7 +246,7 @@ type offer struct {
 
 // again sleeps before the next attempt. It returns false if there is none.
 func (o *offer) again() bool {
-	p := o.b.p
+	p := o.p
 	if o.until.IsZero() {
 		o.until = time.Now().Add(o.wait)
 	}
@@ -410,20 +304,4 @@ func (b *batch) oneLine(s *message.Message) []byte {
 	}
 	b.scratch = s.AppendData(b.scratch[:0])
 	return b.scratch
-}
-
-// measure counts a message to a user or a group for the rankings of users and applications.
-func (b *batch) measure(user, group *message.Text) {
-	if b.meter == nil {
-		return
-	}
-	n := b.sampler.Weight(b.at)
-	if n == 0 {
-		return
-	}
-	app := ""
-	if a := cmp.Or(b.p.Apps.Of(user.View()), b.p.Apps.Of(group.View())); a != nil {
-		app = a.Name
-	}
-	b.meter.Sent(user.Val, app, n)
 }

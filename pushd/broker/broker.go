@@ -122,7 +122,7 @@ type Broker struct {
 	rates    rates
 	streams  map[*Stream]struct{}
 	running  sync.WaitGroup // streams
-	pool     sync.Pool      // of *batch, for Publish
+	pool     sync.Pool      // of *intake, for Publish
 }
 
 // New returns a Broker.
@@ -141,7 +141,7 @@ func New(c Config) *Broker {
 		p.backlogs[i] = newBacklogs(c.CPU)
 	}
 	p.clients.added = make(chan struct{}, 1)
-	p.pool.New = func() any { return p.newBatch() }
+	p.pool.New = func() any { return p.newIntake(Caller{}) }
 	return p
 }
 

@@ -87,18 +87,22 @@ func (p *Broker) start(ctx context.Context, o Options, corked bool, messages []*
 		return Call{}, err
 	}
 	o.Meter.Published(o.Token, c.weight)
-	b := p.pool.Get().(*batch) // only now, or every waiting call would hold a batch
-	defer p.pool.Put(b)
-	b.here, b.meter, b.token, b.sole, b.corked = o.Here, o.Meter, o.Token, c.weight == 1, corked
-	b.beginAt(now, c.receipt)
+	in := p.pool.Get().(*intake) // only now, or every waiting call would hold one
+	defer p.pool.Put(in)
+	in.setCaller(o.Caller)
+	in.begin(now, c.receipt)
+	in.sole = c.weight == 1
+	if o.Here {
+		in.fleet = nil
+	}
 	for _, m := range messages {
 		p.countAccepted(m)
-		b.add(m)
+		in.add(m)
 	}
-	c.forwarded = len(b.passed) > 0
-	b.post(p.Knobs.InboxWait.Get())
+	c.forwarded = len(in.forwarded.messages) > 0
+	in.post(corked)
 	p.release()
-	c.noMemory = b.tally.Dropped[push.DropMemory] > 0 && b.tally.Published == 0
+	c.noMemory = in.tally.Dropped[push.DropMemory] > 0 && in.tally.Published == 0
 	if o.Wait > 0 {
 		if stores {
 			o.Wait = max(o.Wait, p.Inbox.Patience()+storeSlack)
@@ -158,12 +162,12 @@ func (c *Call) Finish(ctx context.Context, messages ...*message.Message) (receip
 		c.storing.Cancel()
 	}
 	if c.forwarded {
-		b := p.pool.Get().(*batch)
-		b.receipt, b.sole = c.receipt, c.weight == 1
+		in := p.pool.Get().(*intake)
+		in.receipt, in.sole = c.receipt, c.weight == 1
 		for _, m := range messages {
-			b.recordAnswer(m, uint64(c.weight), &counts, c.until != 0)
+			in.recordAnswer(m, uint64(c.weight), &counts, c.until != 0)
 		}
-		p.pool.Put(b)
+		p.pool.Put(in)
 	}
 	switch {
 	case c.noMemory:

@@ -99,8 +99,7 @@ func (p *Broker) FromClient(sender push.Handle, m *message.Message) (code string
 // PublishForClients publishes the messages of FromClient in each sender's order, until stop is closed. During an
 // upgrade they wait, and the successor process publishes them.
 func (p *Broker) PublishForClients(stop <-chan struct{}) {
-	b, m := p.newBatch(), new(message.Message)
-	b.token = clientToken
+	in, m := p.newIntake(Caller{Token: clientToken}), new(message.Message)
 	order := newClientOrder()
 	defer order.close()
 	timeout := time.AfterFunc(0, p.clients.wake)
@@ -119,11 +118,12 @@ func (p *Broker) PublishForClients(stop <-chan struct{}) {
 			return
 		}
 		wait := int64(p.Knobs.Wait.Get())
-		b.begin(order.begin(p.Receipts, p.Clock()))
-		due := b.addFromClients(order, m, wait)
-		b.post(p.Knobs.InboxWait.Get())
+		rcpt := order.begin(p.Receipts, p.Clock())
+		in.begin(p.Clock(), rcpt)
+		due := in.addFromClients(order, m, wait)
+		in.post(false)
 		p.release()
-		order.seal(b.at+wait, p.clients.wake)
+		order.seal(in.at+wait, p.clients.wake)
 		if order.sealed.receipt != nil {
 			timeout.Reset(time.Duration(min(due, order.until) - p.Clock()))
 		}
@@ -132,10 +132,10 @@ func (p *Broker) PublishForClients(stop <-chan struct{}) {
 
 // addFromClients adds the queued messages that cannot overtake an earlier message of their sender, or have waited
 // for wait nanoseconds. It returns when the next of the other messages is due. m is scratch space.
-func (b *batch) addFromClients(order *clientOrder, m *message.Message, wait int64) (due int64) {
-	due = b.at + wait
+func (in *intake) addFromClients(order *clientOrder, m *message.Message, wait int64) (due int64) {
+	due = in.at + wait
 	waiting := map[push.Handle]bool{}
-	b.p.clients.offer(func(c clientMessage) bool {
+	in.p.clients.offer(func(c clientMessage) bool {
 		if waiting[c.sender] {
 			return false
 		}
@@ -143,13 +143,13 @@ func (b *batch) addFromClients(order *clientOrder, m *message.Message, wait int6
 		if err != nil { // FromClient has written it
 			return true
 		}
-		if c.sender != 0 && b.at < c.queued+wait && order.mayOvertake(c.sender, m.Group.Val) {
+		if c.sender != 0 && in.at < c.queued+wait && order.mayOvertake(c.sender, m.Group.Val) {
 			waiting[c.sender] = true
 			due = min(due, c.queued+wait)
 			return false
 		}
 		order.open.groups[c.sender] = string(m.Group.Val)
-		b.add(m)
+		in.add(m)
 		return true
 	})
 	return due

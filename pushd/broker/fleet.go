@@ -11,7 +11,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/message"
-	"github.com/pushfleet/pushfleet/pushd/meter/history"
 )
 
 // Fleet is the other nodes.
@@ -67,78 +66,79 @@ const (
 	fieldRetained  // when a retained message was published, in µs since 1970
 )
 
-// passes reports whether the batch's messages go to their owners. An owner sends a message back to
-// this node if it has a receiver.
-func (b *batch) passes() bool {
-	return b.relay == nil && !b.here && b.p.Fleet != nil && b.p.Fleet.Any()
+// forwarded is the messages of an intake that go to their owners.
+type forwarded struct {
+	messages []routing.Message
+	patient  bool   // see routing.Batch
+	body     []byte // is reused for encoding
 }
 
-// pass collects a message to a user, or to its group if user is nil.
-func (b *batch) pass(s *message.Message, user *message.Text) {
-	b.tally.Published++
-	b.record(s, user, history.Forwarded, push.DropNone)
-	if b.mirrors() && !b.hasReceiver(s, user) { // else it is mirrored when it comes back
-		b.mirror(s, user)
+// forward collects a message to a user, or to its group if user is nil.
+func (in *intake) forward(s *message.Message, user *message.Text) {
+	in.tally.Published++
+	in.recordForwarded(s, user)
+	if in.mirrors() && !in.hasReceiver(s, user) { // else it is mirrored when it comes back
+		in.mirror(s, user)
 	}
-	e, to := handover.Enc(b.body[:0]), &s.Group
+	e, to := handover.Enc(in.forwarded.body[:0]), &s.Group
 	if user != nil {
 		to = user
 		e.Bytes(fieldUser, user.Raw)
-		if t := b.p.trace.Load(); t != nil && !b.hasReceiver(s, user) {
+		if t := in.p.trace.Load(); t != nil && !in.hasReceiver(s, user) {
 			(*t)(user.Val, s, HopToFleet, message.Absent, push.DropNone)
 		}
 	} else {
 		e.Bytes(fieldGroup, s.Group.Raw)
 	}
-	b.mark++
-	e.Uint(fieldMark, b.mark)
-	e.Uint(fieldPublished, b.p.Transit.Stamp(b.at))
+	e.Uint(fieldMark, in.nextMark())
+	e.Uint(fieldPublished, in.p.Transit.Stamp(in.at))
 	e.Bytes(fieldID, s.ID.Raw)
 	e.Bytes(fieldKey, s.Key.Raw)
 	e.Uint(fieldClass, uint64(s.Class))
 	e.Uint(fieldTTL, uint64((s.TTL+time.Millisecond-1)/time.Millisecond))
 	if s.Labelled() {
 		// Release 0.2.0 copies the data into its frames unread, so its clients get the labels too.
-		b.scratch = s.AppendLabels(s.AppendData(b.scratch[:0]))
-		e.Bytes(fieldData, b.scratch)
-		e.Uint(fieldLabels, uint64(len(b.scratch)-len(s.Data)))
+		in.scratch = s.AppendLabels(s.AppendData(in.scratch[:0]))
+		e.Bytes(fieldData, in.scratch)
+		e.Uint(fieldLabels, uint64(len(in.scratch)-len(s.Data)))
 	} else {
-		e.Bytes(fieldData, b.oneLine(s))
+		e.Bytes(fieldData, in.oneLine(s))
 	}
 	if s.Retain {
 		e.Int(fieldRetained, time.Now().UnixMicro())
 	}
-	m := routing.Message{To: b.p.Fleet.NameOf(user == nil, to.Val), Everywhere: s.Retain, Body: bytes.Clone(e)}
-	if s.ID.Given() && b.p.Knobs.DedupWindow.Get() > 0 {
+	m := routing.Message{To: in.fleet.NameOf(user == nil, to.Val), Everywhere: s.Retain, Body: bytes.Clone(e)}
+	if s.ID.Given() && in.p.Knobs.DedupWindow.Get() > 0 {
 		key := keyed.Key{0: uint64(m.To)}
 		m.ID = max(1, key.Sum(s.ID.Val))
 	}
-	b.body, b.passed = e, append(b.passed, m)
+	in.forwarded.body = e
+	in.forwarded.messages = append(in.forwarded.messages, m)
 }
 
-func (b *batch) hasReceiver(s *message.Message, user *message.Text) bool {
+func (in *intake) hasReceiver(s *message.Message, user *message.Text) bool {
 	if user != nil {
-		return b.p.Router.Knows(user.Val)
+		return in.p.Router.Knows(user.Val)
 	}
-	idx, _ := b.p.Router.GroupLookup(s.Group.Val)
+	idx, _ := in.p.Router.GroupLookup(s.Group.Val)
 	return idx != 0 || !s.Group.Given()
 }
 
-// passOn offers messages to the fleet, and returns the messages that did not fit.
-func (b *batch) passOn(m []routing.Message) []routing.Message {
+// offerToFleet offers messages to the fleet, and returns the messages that did not fit.
+func (in *intake) offerToFleet(m []routing.Message) []routing.Message {
 	if len(m) == 0 {
 		return nil
 	}
-	return m[b.p.Fleet.Publish(routing.Publisher{Receipt: b.receipt.ID(), Patient: b.patient}, m):]
+	return m[in.fleet.Publish(routing.Publisher{Receipt: in.receipt.ID(), Patient: in.forwarded.patient}, m):]
 }
 
-// refusePassed drops the messages for which the fleet had no room, and empties the batch.
-func (b *batch) refusePassed(m []routing.Message) {
+// endForwarding drops the messages for which the fleet had no room, and empties the batch.
+func (in *intake) endForwarding(m []routing.Message) {
 	if n := uint32(len(m)); n > 0 {
-		b.recordLinkFull(m)
-		b.receipt.Settle(push.DropLinkFull, n)
-		b.tally.Dropped[push.DropLinkFull] += uint64(n)
+		in.recordLinkFull(m)
+		in.receipt.Settle(push.DropLinkFull, n)
+		in.tally.Dropped[push.DropLinkFull] += uint64(n)
 	}
-	clear(b.passed)
-	b.passed = b.passed[:0]
+	clear(in.forwarded.messages)
+	in.forwarded.messages = in.forwarded.messages[:0]
 }

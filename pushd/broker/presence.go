@@ -36,12 +36,12 @@ func (p *Broker) TellPresence(stop <-chan struct{}) {
 			p.release()
 			return
 		}
-		b.begin(nil)
+		b.begin(p.Clock(), nil)
 		for _, a := range changes { // in a crowded group, the frames would grow with the square of the members
 			b.updateRoster(&message.RosterUpdate{Group: a.Group, Silent: a.Crowded, Crowded: a.StaysCrowded,
 				Changes: []message.MemberChange{{User: a.User, Info: a.Info, Left: a.Left}}})
 		}
-		b.post(p.Knobs.InboxWait.Get())
+		b.post()
 		p.release()
 	}
 }

@@ -12,26 +12,33 @@ import (
 
 // record adds a step of a message to the history. user is nil for a message to a group or to everybody.
 func (b *batch) record(s *message.Message, user *message.Text, kind history.Kind, why push.DropReason) {
-	if !b.history.On() {
-		return
+	if b.history.On() {
+		e := b.entry(s, user, kind, why)
+		b.history.Add(&e)
 	}
-	e := history.Entry{At: b.at, Kind: kind, Reason: uint8(why), Class: s.Class, ID: s.ID.Val, Group: s.Group.Val}
+}
+
+func (b *batch) entry(s *message.Message, user *message.Text, kind history.Kind, why push.DropReason) history.Entry {
+	e := history.Entry{At: b.at, Kind: kind, Reason: uint8(why), Class: s.Class, ID: s.ID.Val, Group: s.Group.Val,
+		Flags: b.source.flags, Token: b.source.token}
 	if user != nil {
 		e.User = user.Val
 	}
-	if b.relay == nil {
-		e.Flags, e.Token = history.Published, b.token
+	return e
+}
+
+func (in *intake) recordForwarded(s *message.Message, user *message.Text) {
+	if in.history.On() {
+		e := in.entry(s, user, history.Forwarded, push.DropNone)
+		in.ofCall(&e)
+		in.history.Add(&e)
 	}
-	if kind == history.Forwarded {
-		b.ofCall(&e)
-	}
-	b.history.Add(&e)
 }
 
 // ofCall ties an entry to the publisher's call, whose outcome may come later.
-func (b *batch) ofCall(e *history.Entry) {
-	e.Ref, e.Flags = b.p.History.Call(b.receipt.ID()), e.Flags|history.OfCall
-	if b.sole {
+func (in *intake) ofCall(e *history.Entry) {
+	e.Ref, e.Flags = in.p.History.Call(in.receipt.ID()), e.Flags|history.OfCall
+	if in.sole {
 		e.Flags |= history.Sole
 	}
 }
@@ -42,12 +49,7 @@ func (b *batch) recordRouted(s *message.Message, user *message.Text, o message.O
 		return
 	}
 	kind := [...]history.Kind{message.Absent: history.Absent, message.Kept: history.Kept, message.Routed: history.Queued}[o]
-	switch {
-	case user == nil && o == message.Routed && b.relay == nil: // each loop counts its receivers
-		b.record(s, nil, history.Accepted, push.DropNone)
-	case b.relay == nil || user != nil && o != message.Absent: // an owner also sends to nodes without a receiver
-		b.record(s, user, kind, push.DropNone)
-	}
+	b.record(s, user, kind, push.DropNone)
 }
 
 // recordRefused records a message that a loop had no room for.
@@ -60,11 +62,11 @@ func (b *batch) recordRefused(msg slab.Ref) {
 }
 
 // recordLinkFull records messages that the link to their owner had no room for.
-func (b *batch) recordLinkFull(messages []routing.Message) {
-	if !b.history.On() {
+func (in *intake) recordLinkFull(messages []routing.Message) {
+	if !in.history.On() {
 		return
 	}
-	now := b.p.Clock()
+	now := in.p.Clock()
 	for i := range messages {
 		var names [3][]byte
 		for f := handover.Read(messages[i].Body); f.Next(); {
@@ -74,13 +76,13 @@ func (b *batch) recordLinkFull(messages []routing.Message) {
 		}
 		e := history.Entry{At: now, Kind: history.Dropped, Reason: uint8(push.DropLinkFull)}
 		e.SetRaw(names[0], names[1], names[2])
-		b.history.Add(&e)
+		in.history.Add(&e)
 	}
 }
 
 // recordAnswer records what the other nodes have reported of a call whose messages were forwarded.
 // The counts say nothing about one message unless all had the same outcome.
-func (b *batch) recordAnswer(s *message.Message, all uint64, c *receipt.Counts, waited bool) {
+func (in *intake) recordAnswer(s *message.Message, all uint64, c *receipt.Counts, waited bool) {
 	e := history.Entry{Kind: history.Dropped, ID: s.ID.Val, Group: s.Group.Val}
 	switch {
 	case c.Dropped[push.DropUnreachable] >= all:
@@ -94,10 +96,10 @@ func (b *batch) recordAnswer(s *message.Message, all uint64, c *receipt.Counts, 
 	default:
 		return
 	}
-	e.At = b.p.Clock()
-	recording, unreachable := b.history.On(), e.Reason == uint8(push.DropUnreachable)
+	e.At = in.p.Clock()
+	recording, unreachable := in.history.On(), e.Reason == uint8(push.DropUnreachable)
 	if recording && (unreachable || e.Kind == history.Pending) {
-		b.ofCall(&e)
+		in.ofCall(&e)
 	}
 	for i := range s.Weight() {
 		if e.User = s.User.Val; len(s.Users) > 0 {
@@ -106,13 +108,13 @@ func (b *batch) recordAnswer(s *message.Message, all uint64, c *receipt.Counts, 
 			e.Group = s.Groups[i].Val
 		}
 		if unreachable && len(e.User) > 0 {
-			b.p.refused.add(e.User, push.DropUnreachable)
+			in.p.refused.add(e.User, push.DropUnreachable)
 		}
 		if recording {
-			b.history.Add(&e)
+			in.history.Add(&e)
 		}
 	}
-	b.history.Flush()
+	in.history.Flush()
 }
 
 // recordUnreached records that some messages of a call were lost between nodes.

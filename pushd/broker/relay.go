@@ -1,45 +1,30 @@
 package broker
 
 import (
-	"errors"
 	"slices"
-	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
-	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
-	"github.com/pushfleet/pushfleet/pushd/memory/handover"
-	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
 )
 
-// relayed is the state of a batch whose messages come from an owner.
-type relayed struct {
-	results    []message.Outcome
-	from       routing.Source
-	message    message.Message // being added
-	mark       uint64          // its ID in the replay buffers of all nodes; 0 if it has none
-	retainedAt int64           // see retained.Value.Stamp
-}
-
 // beginBatch returns a batch for one task, which must call endBatch.
-func (r *Relay) beginBatch(rcpt *receipt.Receipt) (b *batch) {
+func (r *Relay) beginBatch(rcpt *receipt.Receipt) (b *relayBatch) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if last := len(r.spare) - 1; last >= 0 {
 		b, r.spare = r.spare[last], r.spare[:last]
 	} else {
-		b = r.p.newBatch()
-		b.relay = &relayed{}
+		b = &relayBatch{batch: r.p.newBatch()}
 	}
-	b.begin(rcpt)
+	b.begin(r.p.Clock(), rcpt)
 	return b
 }
 
-func (r *Relay) endBatch(b *batch) {
+func (r *Relay) endBatch(b *relayBatch) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.spare = append(r.spare, b)
@@ -51,15 +36,15 @@ func (r *Relay) Deliver(bodies [][]byte, from routing.Source, done func([]messag
 	rcpt := r.p.Receipts.OpenReserved()
 	b := r.beginBatch(rcpt)
 	defer r.endBatch(b)
-	state := b.relay
-	state.results, state.from = make([]message.Outcome, 0, len(bodies)), from
-	for n, body := range bodies {
-		if !b.addRelayed(body) || len(state.results) == n {
-			state.results = append(state.results[:n], message.Routed) // the counts say why it reached nobody
-		}
+	b.source.hop = HopFromFleet
+	if from.Own {
+		b.source.hop = HopHere
 	}
-	results := state.results
-	b.post(b.p.Knobs.InboxWait.Get())
+	results := make([]message.Outcome, len(bodies))
+	for i, body := range bodies {
+		results[i] = b.add(body, from)
+	}
+	b.post()
 	if rcpt == nil { // too many are open
 		done(slices.Repeat([]message.Outcome{message.Unknown}, len(bodies)), &routing.Counts{})
 		return
@@ -80,7 +65,7 @@ func (r *Relay) Presence(u *message.RosterUpdate) {
 	b := r.beginBatch(nil)
 	defer r.endBatch(b)
 	b.updateRoster(u)
-	b.post(b.p.Knobs.InboxWait.Get())
+	b.post()
 }
 
 // Gap tells the connections of some users and groups that they may lack a message, and notes that
@@ -149,62 +134,3 @@ func (r *Relay) Finished(id uint32, results []message.Outcome, counts *routing.C
 	}
 	p.Receipts.Finish(id, routed)
 }
-
-// addRelayed publishes one message. It returns false if the body is invalid.
-func (b *batch) addRelayed(body []byte) bool {
-	r := b.relay
-	s := &r.message
-	s.Reset()
-	r.mark = 0
-	way := transit.Way{Sent: r.from.Sent, Routed: r.from.Routed}
-	f := handover.Read(body)
-	for f.Next() {
-		switch f.Num {
-		case fieldUser:
-			s.User = readText(s, &f)
-		case fieldGroup:
-			s.Group = readText(s, &f)
-		case fieldID:
-			s.ID = readText(s, &f)
-		case fieldKey:
-			s.Key = readText(s, &f)
-		case fieldClass:
-			s.Class = push.Class(min(f.Uint, uint64(push.ClassCount)-1))
-		case fieldTTL:
-			s.TTL = time.Duration(min(f.Uint, uint64(message.TTLMax/time.Millisecond))) * time.Millisecond
-		case fieldData:
-			s.Data = f.Raw
-		case fieldLabels:
-			cut := len(s.Data) - int(min(f.Uint, uint64(len(s.Data))))
-			s.Data, f.Err = s.Data[:cut], s.ParseLabels(s.Data[cut:])
-		case fieldRetained:
-			s.Retain, r.retainedAt = true, f.Int()
-		case fieldMark:
-			r.mark = f.Uint
-		case fieldPublished:
-			way.Published = f.Uint
-		default:
-			f.Skip()
-		}
-	}
-	if f.Err != nil || len(s.Data) == 0 {
-		return false
-	}
-	if b.p.takeTest(s.User.Val, s.Data, 0) {
-		return true
-	}
-	b.transit = slab.AgeOf(b.p.Transit.Arrived(way, b.at))
-	b.add(s)
-	return true
-}
-
-// readText decodes a string field of a message from another node.
-func readText(m *message.Message, f *handover.Fields) message.Text {
-	t, ok := m.Unescape(f.Raw)
-	if !ok {
-		f.Err = errBadString
-	}
-	return t
-}
-
-var errBadString = errors.New("a string has an invalid escape")

@@ -17,7 +17,7 @@ type Relay struct {
 	started bool  // a goroutine waits for a slot to run tasks
 	closed  bool
 	idle    sync.Cond
-	spare   []*batch
+	spare   []*relayBatch
 }
 
 type relayTask struct {

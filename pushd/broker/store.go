@@ -43,20 +43,12 @@ func wantsStore(s *message.Message) bool {
 	return s.Class == push.ClassStored && (s.User.Given() || len(s.Users) > 0 || s.Group.Given() || len(s.Groups) > 0)
 }
 
-// countUnstored counts a message that takes the ordinary path, if it was meant for the store and entered at this node.
-func (b *batch) countUnstored(s *message.Message) {
-	if b.relay == nil && wantsStore(s) {
-		b.tally.Unstored++
-	}
-}
-
 // store writes a message for a user, or for its group if user is nil. Like post, it waits while too many writes
 // are pending.
 func (b *batch) store(s *message.Message, user *message.Text) {
 	if b.mirrors() {
 		b.mirror(s, user)
 	}
-	b.tally.Published++
 	n := s.TailLen(user)
 	if cap(b.scratch) < n {
 		b.scratch = make([]byte, 0, 2*n)
@@ -100,11 +92,11 @@ const storeStep = 128
 // keepPaceWithStore limits the pending writes of one message to a window. A long list of users would otherwise fill the
 // store's queue, where its own writes and those of other applications time out. before has the counts at the start of
 // the message. The limit ends when the store fails or the node must finish its publishes.
-func (b *batch) keepPaceWithStore(before *receipt.Counts) {
-	p := b.p
+func (in *intake) keepPaceWithStore(before *receipt.Counts) {
+	p := in.p
 	limit := before.Pending + uint64(p.backlogs[0].bulk.Size())
 	for !p.draining.Load() && p.paused.Load() == nil {
-		if now := b.receipt.Counts(); now.Pending <= limit || now.Dropped[push.DropStore] > before.Dropped[push.DropStore] {
+		if now := in.receipt.Counts(); now.Pending <= limit || now.Dropped[push.DropStore] > before.Dropped[push.DropStore] {
 			return
 		}
 		p.rest(time.Millisecond)

@@ -19,7 +19,7 @@ type Stream struct {
 	// Receipt has the outcomes of all messages so far.
 	Receipt *receipt.Receipt
 
-	b         *batch
+	in        *intake
 	conn      net.Conn   // guarded by the broker's mutex; nil before Track
 	busy      decay.Rate // ns in batches and in Await; guarded by the broker's mutex
 	begun     bool       // the stream holds a slot of publish.concurrency
@@ -44,11 +44,11 @@ func (p *Broker) OpenStream(c Caller, lazy bool) (*Stream, error) {
 	if int64(len(p.streams)) >= p.Knobs.Streams.Get() {
 		return nil, ErrStreams
 	}
-	s := &Stream{Receipt: p.Receipts.Open(), b: p.newBatch()}
+	s := &Stream{Receipt: p.Receipts.Open(), in: p.newIntake(c)}
 	if s.Receipt == nil {
 		return nil, ErrBusy
 	}
-	s.b.patient, s.b.token, s.b.meter = lazy, c.Token, c.Meter
+	s.in.forwarded.patient = lazy
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	p.streams[s] = struct{}{}
 	p.running.Add(1)
@@ -58,7 +58,7 @@ func (p *Broker) OpenStream(c Caller, lazy bool) (*Stream, error) {
 // Track names the connection from which the stream's messages are read. Drain and Leave interrupt its reads with
 // a deadline, and the broker's Close closes it after a timeout.
 func (s *Stream) Track(c net.Conn) {
-	p := s.b.p
+	p := s.in.p
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if s.conn = c; p.draining.Load() {
@@ -76,8 +76,8 @@ func (s *Stream) interrupt() {
 // Begin starts a batch, and waits for its application's window and a slot of publish.concurrency. The caller must
 // not block until End. If the successor process has taken over, Begin returns false and nothing may be added.
 func (s *Stream) Begin() bool {
-	p := s.b.p
-	s.b.begin(s.Receipt) // before waiting, which is part of the latency
+	p := s.in.p
+	s.in.begin(p.Clock(), s.Receipt) // before waiting, which is part of the latency
 	// The batch is not parsed yet, so the last batch serves as an estimate.
 	if s.places = s.cost / placeBytes; s.window != nil && s.window.Enter(s.ctx, s.places) == nil {
 		s.entered = s.window
@@ -93,41 +93,41 @@ func (s *Stream) Begin() bool {
 // caller must then End the batch, and call BeginWith.
 func (s *Stream) NeedsOwnTurn(m *message.Message) bool {
 	const manyReceivers = 128
-	return m.Weight() >= manyReceivers || m.Weight() > 1 && s.b.p.stores(m)
+	return m.Weight() >= manyReceivers || m.Weight() > 1 && s.in.p.stores(m)
 }
 
 // BeginWith is Begin for a batch whose first message is known.
 func (s *Stream) BeginWith(m *message.Message) bool {
-	s.window, s.cost = s.windowOf(m), s.b.p.costOf(m)
+	s.window, s.cost = s.windowOf(m), s.in.p.costOf(m)
 	return s.Begin()
 }
 
 func (s *Stream) windowOf(m *message.Message) *overload.Window {
-	return s.b.p.backlogsOf([]*message.Message{m}).windowFor(s.b.p.stores(m))
+	return s.in.p.backlogsOf([]*message.Message{m}).windowFor(s.in.p.stores(m))
 }
 
 func (s *Stream) release() {
 	s.entered.Leave(s.places)
 	s.entered = nil
-	s.b.p.release()
+	s.in.p.release()
 }
 
 // Add routes a message that has passed Check and Admit. The caller may reuse it afterwards.
 func (s *Stream) Add(m *message.Message) {
-	if s.b.tally.Lines == 0 {
+	if s.in.tally.Lines == 0 {
 		s.window, s.cost = s.windowOf(m), 0
 	}
-	s.cost += s.b.p.costOf(m)
+	s.cost += s.in.p.costOf(m)
 	s.unmetered += m.Weight()
-	meterGroups(s.b.meter, m)
-	s.b.tally.Lines++
-	s.b.p.countAccepted(m)
-	s.b.add(m)
+	meterGroups(s.in.meter, m)
+	s.in.tally.Lines++
+	s.in.p.countAccepted(m)
+	s.in.add(m)
 }
 
 // Reject counts an entry of the stream that was refused. oversize says that the reason was its size.
 func (s *Stream) Reject(oversize bool) {
-	if s.b.p.countInvalid(oversize, 1); oversize {
+	if s.in.p.countInvalid(oversize, 1); oversize {
 		s.Receipt.Count(push.DropOversize, 1)
 	}
 }
@@ -137,26 +137,26 @@ func (s *Stream) End() (added uint64) {
 	if !s.begun {
 		return 0
 	}
-	b := s.b
+	in := s.in
 	defer s.release()
-	b.meter.Published(b.token, s.unmetered)
+	in.meter.Published(in.source.token, s.unmetered)
 	s.begun, s.unmetered = false, 0
-	if added = b.tally.Lines; added > 0 {
-		b.post(b.p.Knobs.InboxWait.Get())
+	if added = in.tally.Lines; added > 0 {
+		in.post(false)
 		s.Receipt.Charge(&s.window.Streamed, s.cost)
 	}
-	s.noteBusy(b.at)
+	s.noteBusy(in.at)
 	return added
 }
 
 // Await waits between two batches until all messages have an outcome, or until ctx is done.
 func (s *Stream) Await(ctx context.Context) {
-	defer s.noteBusy(s.b.p.Clock())
+	defer s.noteBusy(s.in.p.Clock())
 	_ = s.Receipt.Wait(ctx) // the receipt shows what is still pending
 }
 
 func (s *Stream) noteBusy(since int64) {
-	p := s.b.p
+	p := s.in.p
 	now := p.Clock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -165,7 +165,7 @@ func (s *Stream) noteBusy(since int64) {
 
 // Close closes the stream and its receipt. It must be called once.
 func (s *Stream) Close() {
-	p := s.b.p
+	p := s.in.p
 	s.cancel()
 	s.Receipt.Close()
 	p.mu.Lock()

@@ -18,7 +18,7 @@ func (p *Broker) CountSender() func(group string, count int64) {
 		if p.moved.Load() || p.draining.Load() {
 			return
 		}
-		b.begin(nil)
+		b.begin(p.Clock(), nil)
 		frame := message.Frame{Type: message.TypeCount, Group: group, Data: strconv.AppendInt(nil, count, 10)}
 		tail := frame.Tail()
 		msg, buf, ok := p.Messages.New(len(tail), slab.Meta{At: b.at})
@@ -28,6 +28,6 @@ func (p *Broker) CountSender() func(group string, count int64) {
 		} else {
 			b.tally.Dropped[push.DropMemory]++
 		}
-		b.post(p.Knobs.InboxWait.Get())
+		b.post()
 	}
 }
