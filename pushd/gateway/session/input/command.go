@@ -128,9 +128,9 @@ func (s *commands) execute(slot uint32, c *conn.Conn, cmd *protocol.Command, los
 		return "login", err
 	case protocol.CmdAck:
 		if cmd.Pos != "" {
-			return "bad_field", s.positions.Stored().AckPos(slot, c, cmd.Pos)
+			return "bad_field", s.positions.Stored().Acks().AckPos(slot, c, cmd.Pos)
 		}
-		s.positions.Stored().Ack(slot, cmd.Seq)
+		s.positions.Stored().Acks().Ack(slot, cmd.Seq)
 	case protocol.CmdUp:
 		if s.node.Uplink == nil || s.node.HasUplink != nil && !s.node.HasUplink() {
 			s.conns.Totals.UplinkNone++

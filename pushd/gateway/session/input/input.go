@@ -49,7 +49,7 @@ func New(r *conn.Records, out *output.Writer, handshakes *handshake.Handshakes, 
 		conns: r, node: r.Node(), loop: r.Loop,
 		out: out, members: set, rooms: features, positions: positions, trace: instruments.Trace, tee: instruments.Tee,
 		logins:    members.NewLogins(set, out, instruments),
-		responses: newResponses(r, out, positions.Stored()),
+		responses: newResponses(r, out, positions.Stored().Acks()),
 	}
 	return &Reader{
 		conns: r, node: r.Node(), loop: r.Loop,

@@ -27,14 +27,14 @@ type responses struct {
 	node    *conn.Shared
 	loop    *reactor.Loop
 	out     *output.Writer
-	stored  *position.Mailboxes
+	acks    *position.Acks
 	waiting map[push.Handle][]*response
 	count   int           // of all connections
 	holdMax time.Duration // how long an ack may delay the response to another command
 }
 
-func newResponses(r *conn.Records, out *output.Writer, stored *position.Mailboxes) *responses {
-	return &responses{conns: r, node: r.Node(), loop: r.Loop, out: out, stored: stored, waiting: map[push.Handle][]*response{}, holdMax: defaultHoldMax}
+func newResponses(r *conn.Records, out *output.Writer, acks *position.Acks) *responses {
+	return &responses{conns: r, node: r.Node(), loop: r.Loop, out: out, acks: acks, waiting: map[push.Handle][]*response{}, holdMax: defaultHoldMax}
 }
 
 // response is an entry in a connection's queue of responses. The queue exists only while its first entry is an ack
@@ -81,7 +81,7 @@ func (q *responses) enqueue(h push.Handle, r *response) bool {
 // earlier ones, because the command may repeat an ack that has failed.
 func (q *responses) confirm(slot uint32, c *conn.Conn, ref json.RawMessage) {
 	h := q.conns.Handle(slot)
-	acks, known := q.stored.Acknowledged(slot)
+	acks, known := q.acks.Acknowledged(slot)
 	if !known {
 		q.send(slot, c, unconfirmed(ref))
 		return

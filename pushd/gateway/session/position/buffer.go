@@ -79,12 +79,12 @@ func (t *Tracker) advance(slot uint32, c *conn.Conn, pos uint32) bool {
 // startAt puts a connection at a position of its replay buffer, and returns the whole position for the client.
 func (t *Tracker) startAt(slot uint32, c *conn.Conn, pos uint32) string {
 	t.states[slot].queued = pos
-	b := t.stored.sole(slot, c)
+	b := t.stored.table.sole(slot, c)
 	if b == nil {
 		return t.bufferPosition(slot)
 	}
 	b.pos = pos
-	return t.stored.position(slot, c)
+	return t.stored.frames.position(slot, c)
 }
 
 // replay queues as many messages of q as fit, and takes over all their references. See checkReplay for last and start.

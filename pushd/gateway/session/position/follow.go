@@ -19,7 +19,7 @@ type follows struct {
 
 // FollowedGroups returns the groups that a user follows, as far as the node knows.
 func (t *Tracker) FollowedGroups(user string) []string {
-	if t.stored.first == nil {
+	if !t.stored.table.exists() {
 		return nil
 	}
 	return t.node.Inbox.Follows(user)
@@ -60,10 +60,10 @@ func (f *follows) join(slot uint32, c *conn.Conn, groups []string) (complete boo
 	if before != 0 {
 		return false
 	}
-	if b := f.stored.box(slot, toGroups); b != nil { // read from the user's acknowledgement
+	if b := f.stored.table.box(slot, toGroups); b != nil { // read from the user's acknowledgement
 		b.Restart(b.Came)
 		*b = mailbox{Cursor: b.Cursor, user: toGroups, shard: b.shard, next: b.next}
-		f.stored.schedule(slot)
+		f.stored.due.schedule(slot)
 	}
 	return true
 }

@@ -25,13 +25,13 @@ func (t *Tracker) Lost(h push.Handle) {
 
 // incomplete reports messages that a connection may have missed, although its position stays valid.
 func (t *Tracker) incomplete(slot uint32, c *conn.Conn) {
-	t.sendGap(slot, c, protocol.Gap{After: t.stored.position(slot, c)})
+	t.sendGap(slot, c, protocol.Gap{After: t.stored.frames.position(slot, c)})
 }
 
 // joinedLate reports the messages that followed groups may have had before a connection joined them. A hole in the
 // replay buffer repeats the gap if the frame is lost, so the gap leads past that hole unless a message is before it.
 func (t *Tracker) joinedLate(slot uint32, c *conn.Conn) {
-	gap := protocol.Gap{After: t.stored.position(slot, c)}
+	gap := protocol.Gap{After: t.stored.frames.position(slot, c)}
 	if c.Is(conn.FlagResume) {
 		user := t.follows.user(slot, c)
 		if !t.follows.awaited(slot) {
@@ -76,11 +76,11 @@ func (t *Tracker) checkReplay(slot uint32, c *conn.Conn, lacks bool, last, start
 
 // jump calls move, which reports whether it has moved mailboxes past messages that the store has lost or deleted.
 // The gap then leads from the old position to the new one. reason is that of protocol.Gap.
-func (m *Mailboxes) jump(slot uint32, c *conn.Conn, reason string, move func() bool) {
-	before := m.position(slot, c)
+func (r *backlog) jump(slot uint32, c *conn.Conn, reason string, move func() bool) {
+	before := r.frames.position(slot, c)
 	if move() {
-		m.conns.CountGap(slot, c, "retention")
-		m.tracker.sendGap(slot, c, protocol.Gap{Reason: reason, After: before, Pos: m.position(slot, c)})
+		r.conns.CountGap(slot, c, "retention")
+		r.tracker.sendGap(slot, c, protocol.Gap{Reason: reason, After: before, Pos: r.frames.position(slot, c)})
 	}
 }
 

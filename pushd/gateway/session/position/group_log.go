@@ -182,7 +182,7 @@ func (g *GroupLogs) sendPosition(slot uint32, c *conn.Conn, r *groupReplay) (don
 	if place, position, known := r.log.Start(now.At); known && place == now {
 		pos := ""
 		if !g.tracker.recalling(slot) {
-			pos = g.tracker.stored.position(slot, c) // it has a part for stored group messages only since the first group
+			pos = g.tracker.stored.frames.position(slot, c) // it has a part for stored group messages only since the first group
 		}
 		g.out.Event(slot, c, protocol.GroupPosition{Group: r.name, GroupPos: position.String(), Pos: pos})
 		return true

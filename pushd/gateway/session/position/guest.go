@@ -9,12 +9,12 @@ import (
 // A guest has no replay buffer and no acknowledgements. Its position covers only the stored messages of its groups.
 
 // guestPosition is lastWritten for a guest.
-func (m *Mailboxes) guestPosition(slot uint32, c *conn.Conn, p *framePosition) bool {
+func (fr *frames) guestPosition(slot uint32, c *conn.Conn, p *framePosition) bool {
 	*p = framePosition{user: store.Hash(nil)}
-	g := m.box(slot, toGroups)
+	g := fr.table.box(slot, toGroups)
 	if g == nil { // the position covers the groups that the guest joins later
-		if m.first != nil && c.Groups == 0 && m.node.Inbox.Keeps() {
-			p.groups = m.reader(0).Last()
+		if fr.table.exists() && c.Groups == 0 && fr.node.Inbox.Keeps() {
+			p.groups = fr.shards.reader(0).Last()
 		}
 		return p.groups != 0
 	}
@@ -32,14 +32,14 @@ func (m *Mailboxes) resumeGuest(slot uint32, c *conn.Conn, p wire.Pos) bool {
 	if c.Groups == 0 || p.Epoch != "" && !coversStore(p) {
 		return true
 	}
-	if m.first == nil || !coversStore(p) {
+	if !m.table.exists() || !coversStore(p) {
 		return false
 	}
-	g := m.box(slot, toGroups)
+	g := m.table.box(slot, toGroups)
 	if g == nil { // the position proves that there is a store
 		g = m.add(slot, toGroups)
 	}
-	m.schedule(slot)
+	m.due.schedule(slot)
 	if g == nil || p.Groups == 0 || store.ShardOf(p.Groups) != g.shard {
 		return false
 	}
@@ -50,7 +50,7 @@ func (m *Mailboxes) resumeGuest(slot uint32, c *conn.Conn, p wire.Pos) bool {
 func (s *Start) finishGuest(greet func(pos string)) {
 	t := s.tracker
 	complete := s.request.Last == "" || t.stored.resumeGuest(s.slot, s.conn, s.position)
-	start := t.stored.position(s.slot, s.conn)
+	start := t.stored.frames.position(s.slot, s.conn)
 	if complete {
 		greet(start)
 		return

@@ -21,7 +21,7 @@ func (t *Tracker) Quiesce(finishFanOuts func()) {
 // HandOver describes the positions of a connection for the successor.
 func (t *Tracker) HandOver(slot uint32, d *handover.Conn) {
 	t.states[slot].saveFields(d)
-	d.Mail = t.stored.handOver(slot, d.Mail)
+	d.Mail = t.stored.table.handOver(slot, d.Mail)
 }
 
 // TakeOver restores the positions of a connection whose users, groups and queue have been restored.

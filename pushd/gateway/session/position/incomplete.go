@@ -15,15 +15,15 @@ import (
 
 // Incomplete reports whether a connection may lack groups that its users follow.
 func (t *Tracker) Incomplete(slot uint32, c *conn.Conn) bool {
-	if t.stored.first == nil || c.Users == 0 {
+	if !t.stored.table.exists() || c.Users == 0 {
 		return false
 	}
-	return t.follows.awaited(slot) || t.stored.first[slot] == 0 && t.node.HasStore()
+	return t.follows.awaited(slot) || !t.stored.table.has(slot) && t.node.HasStore()
 }
 
 // PollTimedOut tells a poll that the store has not been read, so that its response does not pass for an empty inbox.
 func (t *Tracker) PollTimedOut(slot uint32, c *conn.Conn) {
-	if t.Incomplete(slot, c) || t.stored.unread(slot) {
+	if t.Incomplete(slot, c) || t.stored.table.unread(slot) {
 		t.out.Event(slot, c, protocol.Ping{Incomplete: true})
 	}
 }
@@ -31,10 +31,10 @@ func (t *Tracker) PollTimedOut(slot uint32, c *conn.Conn) {
 // await holds back a connection's stored group messages until the node knows which groups a user follows.
 func (f *follows) await(slot uint32, user string) {
 	m := f.stored
-	if m.first == nil || m.first[slot] == 0 || f.node.Inbox.FollowsKnown(user) {
+	if !m.table.exists() || !m.table.has(slot) || f.node.Inbox.FollowsKnown(user) {
 		return
 	}
-	b := m.box(slot, toGroups)
+	b := m.table.box(slot, toGroups)
 	if b == nil {
 		b = m.add(slot, toGroups)
 	}
@@ -42,13 +42,13 @@ func (f *follows) await(slot uint32, user string) {
 		b.unbound = true
 		b.Unread = true
 		b.Invalidate()
-		m.schedule(slot)
+		m.due.schedule(slot)
 	}
 }
 
 // awaited reports whether a connection has yet to join the groups that its users follow.
 func (f *follows) awaited(slot uint32) bool {
-	b := f.stored.box(slot, toGroups)
+	b := f.stored.table.box(slot, toGroups)
 	return b != nil && b.unbound
 }
 
@@ -61,7 +61,7 @@ func (f *follows) markIfAwaited(slot uint32, c *conn.Conn) {
 
 // checkLogin returns false if a follower's position is from an incomplete login.
 func (f *follows) checkLogin(s *Start) (complete bool) {
-	if f.stored.first == nil || f.stored.first[s.slot] == 0 || f.awaited(s.slot) {
+	if !f.stored.table.exists() || !f.stored.table.has(s.slot) || f.awaited(s.slot) {
 		f.markIfAwaited(s.slot, s.conn)
 		return true
 	}

@@ -85,7 +85,7 @@ func (t *Tracker) finishRecall(h push.Handle, query *replay.Request, buffer *rep
 	}
 	t.retries.watch(slot, q.Messages)
 	t.replay(slot, c, q, r.last, start)
-	t.stored.schedule(slot)
+	t.stored.due.schedule(slot)
 	t.conns.MarkDirty(slot)
 }
 

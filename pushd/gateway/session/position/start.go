@@ -75,7 +75,7 @@ func (s *Start) LoggedIn() {
 
 // onlyNewGroups reports whether the client expects no earlier stored messages from any of its groups.
 func (s *Start) onlyNewGroups() bool {
-	return s.request.Joining && len(s.assigned) == 0 && s.conn.Groups == 0 && s.tracker.stored.box(s.slot, toGroups) != nil
+	return s.request.Joining && len(s.assigned) == 0 && s.conn.Groups == 0 && s.tracker.stored.table.box(s.slot, toGroups) != nil
 }
 
 // Finish calls greet with the position for the hello frame, and then replays the missed messages. timeoutMS is how

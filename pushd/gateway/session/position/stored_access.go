@@ -12,23 +12,23 @@ import (
 // mayReplay reports whether a connection may get a message that was read from the store. A guest can make up any
 // position, so messages that were stored more than replay.ttl before it connected need groups.history. A user's
 // position is trusted, because stored messages must reach members after any absence.
-func (m *Mailboxes) mayReplay(c *conn.Conn, one *store.Message) bool {
+func (r *backlog) mayReplay(c *conn.Conn, one *store.Message) bool {
 	if !c.Is(conn.FlagGuest) {
 		return true
 	}
 	age := time.Since(time.UnixMilli(one.Time))
-	connected := time.Duration(reactor.MS(m.node.Clock.Now())-c.Opened()) * time.Millisecond
-	return age <= connected+m.node.RouterKnobs.ReplayTTL.Get() || m.node.HasHistory(string(one.To))
+	connected := time.Duration(reactor.MS(r.node.Clock.Now())-c.Opened()) * time.Millisecond
+	return age <= connected+r.node.RouterKnobs.ReplayTTL.Get() || r.node.HasHistory(string(one.To))
 }
 
 // withhold returns the messages that a connection may get, and sends one gap for the others.
-func (m *Mailboxes) withhold(slot uint32, c *conn.Conn, b *mailbox, messages []store.Message) []store.Message {
-	refused := func(one store.Message) bool { return !b.Has(one.Seq) && !m.mayReplay(c, &one) }
+func (r *backlog) withhold(slot uint32, c *conn.Conn, b *mailbox, messages []store.Message) []store.Message {
+	refused := func(one store.Message) bool { return !b.Has(one.Seq) && !r.mayReplay(c, &one) }
 	if !slices.ContainsFunc(messages, refused) {
 		return messages
 	}
 	allowed := slices.DeleteFunc(slices.Clone(messages), refused)
-	m.jump(slot, c, "", func() bool {
+	r.jump(slot, c, "", func() bool {
 		upto := messages[len(messages)-1].Seq
 		if len(allowed) > 0 {
 			upto = allowed[0].Seq - 1

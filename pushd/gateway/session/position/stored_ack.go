@@ -4,17 +4,26 @@ import (
 	"fmt"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
+// Acks passes the acknowledgements of a loop's clients to the store.
+type Acks struct {
+	conns   *conn.Records
+	node    *conn.Shared
+	history *instrument.History
+	follows *follows
+	table   boxTable
+}
+
 // Ack acknowledges the stored messages in all frames up to seq.
-func (m *Mailboxes) Ack(slot uint32, seq uint32) {
-	if m.first == nil {
+func (a *Acks) Ack(slot uint32, seq uint32) {
+	if !a.table.exists() {
 		return
 	}
-	for i := m.first[slot]; i != 0; i = m.boxes[i].next {
-		b := &m.boxes[i]
+	for b := range a.table.of(slot) {
 		n := uint8(0)
 		for n < b.marked && int32(seq-b.seqs[n]) >= 0 {
 			n++
@@ -23,9 +32,9 @@ func (m *Mailboxes) Ack(slot uint32, seq uint32) {
 			continue
 		}
 		if b.user == toGroups {
-			m.ackGroups(slot, b, b.marks[n-1])
+			a.ackGroups(slot, b, b.marks[n-1])
 		} else {
-			m.ackUser(slot, b, b.marks[n-1])
+			a.ackUser(slot, b, b.marks[n-1])
 		}
 		copy(b.marks[:], b.marks[n:])
 		copy(b.seqs[:], b.seqs[n:])
@@ -34,9 +43,9 @@ func (m *Mailboxes) Ack(slot uint32, seq uint32) {
 }
 
 // AckPos acknowledges the stored messages up to a position.
-func (m *Mailboxes) AckPos(slot uint32, c *conn.Conn, pos string) error {
+func (a *Acks) AckPos(slot uint32, c *conn.Conn, pos string) error {
 	p, ok := wire.ParsePos(pos)
-	b := m.sole(slot, c)
+	b := a.table.sole(slot, c)
 	if !ok {
 		return fmt.Errorf("%.40q is not a valid position; send the pos field of a received frame", pos)
 	}
@@ -44,40 +53,40 @@ func (m *Mailboxes) AckPos(slot uint32, c *conn.Conn, pos string) error {
 		return fmt.Errorf("position %.40q belongs to another user; send the pos field of a frame received on this connection", pos)
 	}
 	if b != nil && p.Stored > 0 {
-		m.ackUser(slot, b, min(p.Stored, b.At))
+		a.ackUser(slot, b, min(p.Stored, b.At))
 	}
-	if g := m.box(slot, toGroups); b != nil && g != nil && g.Known && p.Groups > 0 {
-		m.ackGroups(slot, g, min(p.Groups, g.At))
+	if g := a.table.box(slot, toGroups); b != nil && g != nil && g.Known && p.Groups > 0 {
+		a.ackGroups(slot, g, min(p.Groups, g.At))
 	}
 	return nil
 }
 
 // ackUser sends a user's acknowledgement to the store.
-func (m *Mailboxes) ackUser(slot uint32, b *mailbox, seq uint64) {
+func (a *Acks) ackUser(slot uint32, b *mailbox, seq uint64) {
 	b.acked = max(b.acked, seq)
-	user := m.nameOf(slot, b.user)
-	m.node.Inbox.Ack(user, seq)
-	m.history.Acked(m.conns.Handle(slot), user, seq)
+	user := nameOf(a.conns, slot, b.user)
+	a.node.Inbox.Ack(user, seq)
+	a.history.Acked(a.conns.Handle(slot), user, seq)
 }
 
 // Acknowledged returns the positions that a connection has acknowledged, by their names in the store. known is
 // false if the node cannot tell yet which of the users follow groups.
-func (m *Mailboxes) Acknowledged(slot uint32) (acks map[string]uint64, known bool) {
-	if m.first == nil {
+func (a *Acks) Acknowledged(slot uint32) (acks map[string]uint64, known bool) {
+	if !a.table.exists() {
 		return nil, true
 	}
 	acks = map[string]uint64{}
-	for i := m.first[slot]; i != 0; i = m.boxes[i].next {
-		switch b := &m.boxes[i]; {
+	for b := range a.table.of(slot) {
+		switch {
 		case b.acked == 0:
 		case b.user != toGroups:
-			acks[m.nameOf(slot, b.user)] = b.acked
+			acks[nameOf(a.conns, slot, b.user)] = b.acked
 		default:
-			for _, user := range m.conns.Users(slot) {
-				if !m.node.Inbox.FollowsKnown(user) {
+			for _, user := range a.conns.Users(slot) {
+				if !a.node.Inbox.FollowsKnown(user) {
 					return nil, false
 				}
-				if len(m.tracker.FollowedGroups(user)) > 0 {
+				if len(a.node.Inbox.Follows(user)) > 0 {
 					acks[store.GroupsOf(user)] = b.acked
 				}
 			}
@@ -87,9 +96,19 @@ func (m *Mailboxes) Acknowledged(slot uint32) (acks map[string]uint64, known boo
 }
 
 // ackGroups sends an acknowledgement of group messages to the store, which needs it only for followers.
-func (m *Mailboxes) ackGroups(slot uint32, b *mailbox, seq uint64) {
+func (a *Acks) ackGroups(slot uint32, b *mailbox, seq uint64) {
 	b.acked = max(b.acked, seq)
-	for _, user := range m.tracker.follows.followers(slot) {
-		m.node.Inbox.Ack(store.GroupsOf(user), seq)
+	for _, user := range a.follows.followers(slot) {
+		a.node.Inbox.Ack(store.GroupsOf(user), seq)
+	}
+}
+
+// acknowledge records that the user has all messages up to where the mailbox started.
+func (a *Acks) acknowledge(slot uint32, b *mailbox) {
+	b.unacked = false
+	if b.user == toGroups {
+		a.ackGroups(slot, b, b.At)
+	} else {
+		a.ackUser(slot, b, b.At)
 	}
 }

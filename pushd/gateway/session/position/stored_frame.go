@@ -26,19 +26,29 @@ func (p *framePosition) trim() {
 	}
 }
 
+// frames gives each frame its position, and notes the stored messages that were written.
+type frames struct {
+	node   *conn.Shared
+	shards *shards
+	due    *dueReads
+	table  boxTable
+
+	frame framePosition // see BeginFrames
+}
+
 // lastWritten sets p to the position after the last written frame. It returns false if the connection's position
 // has no part for the store.
-func (m *Mailboxes) lastWritten(slot uint32, c *conn.Conn, p *framePosition) bool {
+func (fr *frames) lastWritten(slot uint32, c *conn.Conn, p *framePosition) bool {
 	if c.Is(conn.FlagGuest) {
-		return m.guestPosition(slot, c, p)
+		return fr.guestPosition(slot, c, p)
 	}
-	b := m.sole(slot, c)
+	b := fr.table.sole(slot, c)
 	if b == nil {
 		return false
 	}
 	b.settle(c)
 	*p = framePosition{pos: b.pos, stored: b.sent, came: b.Came, user: b.user}
-	if g := m.box(slot, toGroups); g != nil {
+	if g := fr.table.box(slot, toGroups); g != nil {
 		g.settle(c)
 		p.inGroups = true
 		p.groups = g.sent
@@ -52,23 +62,23 @@ func (m *Mailboxes) lastWritten(slot uint32, c *conn.Conn, p *framePosition) boo
 }
 
 // position returns lastWritten as text, or "".
-func (m *Mailboxes) position(slot uint32, c *conn.Conn) string {
+func (fr *frames) position(slot uint32, c *conn.Conn) string {
 	var p framePosition
-	if !m.lastWritten(slot, c, &p) {
+	if !fr.lastWritten(slot, c, &p) {
 		return ""
 	}
-	return string(wire.Pos{Epoch: m.node.Epoch, N: p.pos, Stored: p.stored, Groups: p.groups, Came: p.came, Owner: wire.OwnerOf(p.user)}.Append(nil))
+	return string(wire.Pos{Epoch: fr.node.Epoch, N: p.pos, Stored: p.stored, Groups: p.groups, Came: p.came, Owner: wire.OwnerOf(p.user)}.Append(nil))
 }
 
 // BeginFrames implements output.Positions.
-func (m *Mailboxes) BeginFrames(slot uint32, c *conn.Conn) bool {
-	return m.lastWritten(slot, c, &m.frame)
+func (fr *frames) BeginFrames(slot uint32, c *conn.Conn) bool {
+	return fr.lastWritten(slot, c, &fr.frame)
 }
 
 // Stamp implements output.Positions.
-func (m *Mailboxes) Stamp(n *queue.Node, f *wire.Frame) {
-	p := &m.frame
-	at := m.node.Messages.Origin(n.Msg)
+func (fr *frames) Stamp(n *queue.Node, f *wire.Frame) {
+	p := &fr.frame
+	at := fr.node.Messages.Origin(n.Msg)
 	switch {
 	case at.Seq != 0 && at.User == toGroups && store.ShardOf(at.Seq) != p.shard:
 		return
@@ -92,15 +102,15 @@ func (m *Mailboxes) Stamp(n *queue.Node, f *wire.Frame) {
 }
 
 // Written implements output.Positions.
-func (m *Mailboxes) Written(slot uint32, c *conn.Conn, n *queue.Node) {
-	at := m.node.Messages.Origin(n.Msg)
+func (fr *frames) Written(slot uint32, c *conn.Conn, n *queue.Node) {
+	at := fr.node.Messages.Origin(n.Msg)
 	if at.Seq == 0 {
-		if b := m.sole(slot, c); b != nil && n.Pos != 0 {
+		if b := fr.table.sole(slot, c); b != nil && n.Pos != 0 {
 			b.pos = n.Pos
 		}
 		return
 	}
-	b := m.boxOf(slot, at)
+	b := fr.table.boxOf(slot, at)
 	if b == nil {
 		return
 	}
@@ -112,6 +122,6 @@ func (m *Mailboxes) Written(slot uint32, c *conn.Conn, n *queue.Node) {
 	b.marks[b.marked-1] = at.Seq
 	b.seqs[b.marked-1] = n.Seq
 	if b.waiting == 0 && b.Behind() {
-		m.schedule(slot)
+		fr.due.schedule(slot)
 	}
 }

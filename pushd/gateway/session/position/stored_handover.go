@@ -10,20 +10,20 @@ import (
 )
 
 // appendState appends the memory of a connection's mailboxes, so that a pre-copy notices any change to them.
-func (m *Mailboxes) appendState(dst []byte, slot uint32) []byte {
-	for i := m.first[slot]; i != 0; i = m.boxes[i].next {
-		dst = append(dst, unsafe.Slice((*byte)(unsafe.Pointer(&m.boxes[i])), unsafe.Sizeof(mailbox{}))...)
+func (t *boxTable) appendState(dst []byte, slot uint32) []byte {
+	for i := t.first[slot]; i != 0; i = t.boxes[i].next {
+		dst = append(dst, unsafe.Slice((*byte)(unsafe.Pointer(&t.boxes[i])), unsafe.Sizeof(mailbox{}))...)
 	}
 	return dst
 }
 
 // handOver appends the mailboxes of a connection for the successor of an upgrade.
-func (m *Mailboxes) handOver(slot uint32, to []handover.Mail) []handover.Mail {
-	if m.first == nil {
+func (t *boxTable) handOver(slot uint32, to []handover.Mail) []handover.Mail {
+	if t.first == nil {
 		return to
 	}
-	for i := m.first[slot]; i != 0; i = m.boxes[i].next {
-		b := &m.boxes[i]
+	for i := t.first[slot]; i != 0; i = t.boxes[i].next {
+		b := &t.boxes[i]
 		one := handover.Mail{User: b.user, At: b.At, Sent: b.sent, Pos: b.pos, Known: b.Known, Unread: b.Behind(), Came: b.Came, Unbound: b.unbound, Acked: b.acked}
 		for k := range b.marked {
 			one.Marks = append(one.Marks, handover.Mark{Seq: b.seqs[k], At: b.marks[k]})
@@ -36,7 +36,7 @@ func (m *Mailboxes) handOver(slot uint32, to []handover.Mail) []handover.Mail {
 // takeOver restores the mailboxes of a connection. Its queue must have been restored.
 func (m *Mailboxes) takeOver(slot uint32, c *conn.Conn, from []handover.Mail) {
 	m.removeAll(slot)
-	if m.first == nil {
+	if !m.table.exists() {
 		return
 	}
 	for _, one := range slices.Backward(from) {
@@ -61,7 +61,7 @@ func (m *Mailboxes) takeOver(slot uint32, c *conn.Conn, from []handover.Mail) {
 	}
 	for n := m.queues.Head(&c.Queue); n != nil; n = m.queues.After(n) {
 		if at := m.node.Messages.Origin(n.Msg); at.Seq != 0 {
-			if b := m.boxOf(slot, at); b != nil {
+			if b := m.table.boxOf(slot, at); b != nil {
 				b.waiting++
 			}
 		}
@@ -70,7 +70,7 @@ func (m *Mailboxes) takeOver(slot uint32, c *conn.Conn, from []handover.Mail) {
 
 // eachOpen calls f for the open connections from a slot on, spread over several loop iterations.
 func (m *Mailboxes) eachOpen(slot uint32, f func(uint32, *conn.Conn)) {
-	if m.first == nil {
+	if !m.table.exists() {
 		return
 	}
 	for end := slot + connsPerStep; slot < min(end, m.conns.High()); slot++ {
@@ -89,19 +89,19 @@ func (m *Mailboxes) StoreOpened() { m.eachOpen(1, m.serve) }
 // serve starts to deliver to a connection that was taken over, or is older than the node's access to the store. Its
 // missing mailboxes start where the node began to read the store.
 func (m *Mailboxes) serve(slot uint32, c *conn.Conn) {
-	if m.first == nil || c.State() != conn.StateOpen {
+	if !m.table.exists() || c.State() != conn.StateOpen {
 		return
 	}
 	if c.Protocol().LiveOnly {
 		if m.node.Inbox.Keeps() {
-			m.track()
+			m.shards.track()
 		}
 		return
 	}
-	if m.first[slot] != 0 {
-		m.track()
+	if m.table.has(slot) {
+		m.shards.track()
 	}
-	m.schedule(slot)
+	m.due.schedule(slot)
 	if m.node.Inbox.Keeps() {
 		m.addMissing(slot, c)
 	}
@@ -110,7 +110,7 @@ func (m *Mailboxes) serve(slot uint32, c *conn.Conn) {
 
 func (m *Mailboxes) addMissing(slot uint32, c *conn.Conn) {
 	start := func(tag uint64) *mailbox {
-		if m.box(slot, tag) != nil {
+		if m.table.box(slot, tag) != nil {
 			return nil
 		}
 		b := m.add(slot, tag)

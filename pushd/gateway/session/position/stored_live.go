@@ -13,7 +13,7 @@ func (m *Mailboxes) Arrived(it *reactor.Item) {
 	seq := it.StoredSeq()
 	c := m.conns.At(it.H)
 	slot := it.H.Slot()
-	if c == nil || !c.Receiving() || m.first == nil {
+	if c == nil || !c.Receiving() || !m.table.exists() {
 		m.release(it.Msg)
 		return
 	}
@@ -22,19 +22,19 @@ func (m *Mailboxes) Arrived(it *reactor.Item) {
 		return
 	}
 	if it.Msg == 0 {
-		for i := m.first[slot]; i != 0; i = m.boxes[i].next {
-			if b := &m.boxes[i]; b.shard == store.ShardOf(seq) {
+		for b := range m.table.of(slot) {
+			if b.shard == store.ShardOf(seq) {
 				b.Defer(seq)
 			}
 		}
-		m.schedule(slot)
+		m.due.schedule(slot)
 		return
 	}
 	user := m.node.Messages.Origin(it.Msg).User
-	b := m.box(slot, user)
+	b := m.table.box(slot, user)
 	if b == nil { // the client connected before there was a store
 		m.serve(slot, c)
-		b = m.box(slot, user)
+		b = m.table.box(slot, user)
 	}
 	if b == nil || b.shard != store.ShardOf(seq) { // after a move, Relayout has the message read
 		m.release(it.Msg)
@@ -45,11 +45,11 @@ func (m *Mailboxes) Arrived(it *reactor.Item) {
 
 // ToMember is Arrived for one member of a group. The caller keeps its reference.
 func (m *Mailboxes) ToMember(slot uint32, c *conn.Conn, msg slab.Ref, seq uint64, afterHole bool) {
-	b := m.box(slot, toGroups)
+	b := m.table.box(slot, toGroups)
 	liveOnly := c.Protocol().LiveOnly
 	if b == nil && !liveOnly {
 		m.serve(slot, c)
-		b = m.box(slot, toGroups)
+		b = m.table.box(slot, toGroups)
 	}
 	if liveOnly || b != nil && b.shard != store.ShardOf(seq) {
 		if msg != 0 {
@@ -63,7 +63,7 @@ func (m *Mailboxes) ToMember(slot uint32, c *conn.Conn, msg slab.Ref, seq uint64
 		return
 	case msg == 0:
 		b.Defer(seq)
-		m.schedule(slot)
+		m.due.schedule(slot)
 		return
 	}
 	m.node.Messages.Retain(msg, 1)
@@ -80,10 +80,10 @@ func (m *Mailboxes) take(slot uint32, c *conn.Conn, b *mailbox, msg slab.Ref, se
 	blocked := afterHole || m.tracker.recalling(slot) || !m.queues.Room(&c.Queue, int(m.node.Messages.Meta(msg).Len))
 	switch b.Live(seq, blocked) {
 	case cursor.Deliver:
-		m.put(slot, c, b, msg, seq, false)
+		m.backlog.put(slot, c, b, msg, seq, false)
 	case cursor.Fetch:
 		m.release(msg)
-		m.schedule(slot)
+		m.due.schedule(slot)
 	default:
 		m.release(msg)
 	}

@@ -1,8 +1,6 @@
 package position
 
-import (
-	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
-)
+import "github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 
 // A gateway gets stored messages only for the users and groups that it has registered with the
 // store. This file holds a client back until that is done: a client that is told that it has
@@ -10,49 +8,49 @@ import (
 
 // track begins to report the loop's users and groups to the shards of which the node has no replica. That waits for
 // the first mailbox, so that a node without a store keeps no second table of names.
-func (m *Mailboxes) track() {
-	if m.tracking || m.layout == nil || !m.layout.Counts() {
+func (s *shards) track() {
+	if s.tracking || s.layout == nil || !s.layout.Counts() {
 		return
 	}
-	m.tracking = true
-	for slot := uint32(1); slot < m.conns.High(); slot++ {
-		if c := m.conns.Conn(slot); c.State() != conn.StateFree {
-			m.eachName(slot, c, m.layout.Add)
+	s.tracking = true
+	for slot := uint32(1); slot < s.conns.High(); slot++ {
+		if c := s.conns.Conn(slot); c.State() != conn.StateFree {
+			s.eachName(slot, c, s.layout.Add)
 		}
 	}
 }
 
 // eachName calls do with the users and groups of a connection, if the loop tracks them.
-func (m *Mailboxes) eachName(slot uint32, c *conn.Conn, do func(group bool, name string)) {
-	if !m.tracking {
+func (s *shards) eachName(slot uint32, c *conn.Conn, do func(group bool, name string)) {
+	if !s.tracking {
 		return
 	}
-	for _, user := range m.conns.Users(slot) {
+	for _, user := range s.conns.Users(slot) {
 		do(false, user)
 	}
-	for _, group := range m.tracker.groupsOf(c) {
+	for _, group := range s.groupsOf(c) {
 		do(true, group)
 	}
 }
 
 // addName reports a user or group that a connection has joined to the Receivers.
-func (m *Mailboxes) addName(group bool, name string) {
-	if m.tracking {
-		m.layout.Add(group, name)
+func (s *shards) addName(group bool, name string) {
+	if s.tracking {
+		s.layout.Add(group, name)
 	}
 }
 
 // removeName undoes addName.
-func (m *Mailboxes) removeName(group bool, name string) {
-	if m.tracking {
-		m.layout.Remove(group, name)
+func (s *shards) removeName(group bool, name string) {
+	if s.tracking {
+		s.layout.Remove(group, name)
 	}
 }
 
 // register pauses a connection's output until the store knows of a user or group that the connection has just
 // gained. It reports whether that takes a wait.
 func (m *Mailboxes) register(slot uint32, name string, group bool) (waits bool) {
-	if m.first == nil || !m.node.Inbox.Prepares() {
+	if !m.table.exists() || !m.node.Inbox.Prepares() {
 		return false
 	}
 	h := m.conns.Handle(slot)

@@ -14,32 +14,32 @@ type retryQueue struct {
 	conns conn.FIFO[conn.Entry]
 }
 
-func (m *Mailboxes) hold(slot uint32, b *mailbox) {
+func (r *backlog) hold(slot uint32, b *mailbox) {
 	b.held = true
-	m.retries[b.shard].conns.Push(conn.Entry{Slot: slot, Gen: m.conns.Conn(slot).Gen()})
+	r.retries[b.shard].conns.Push(conn.Entry{Slot: slot, Gen: r.conns.Conn(slot).Gen()})
 }
 
 // retryAfter pauses all reads from a mailbox's shard.
-func (m *Mailboxes) retryAfter(slot uint32, b *mailbox, after time.Duration) {
-	h := &m.retries[b.shard]
+func (r *backlog) retryAfter(slot uint32, b *mailbox, after time.Duration) {
+	h := &r.retries[b.shard]
 	h.away = true
-	h.next = m.loop.Now() + int64(after)
-	m.hold(slot, b)
+	h.next = r.loop.Now() + int64(after)
+	r.hold(slot, b)
 }
 
 // retry retries one read for each unavailable shard, and continues the waiting reads of the other shards.
-func (m *Mailboxes) retry() {
+func (r *backlog) retry() {
 	for shard := range store.Shard(store.ShardCount) {
-		m.retryShard(shard)
+		r.retryShard(shard)
 	}
 }
 
-func (m *Mailboxes) retryShard(shard store.Shard) {
-	h := &m.retries[shard]
+func (r *backlog) retryShard(shard store.Shard) {
+	h := &r.retries[shard]
 	away := h.away
 	left := connsPerStep
 	if away {
-		if m.loop.Now() < h.next {
+		if r.loop.Now() < h.next {
 			return
 		}
 		h.away = false
@@ -47,20 +47,20 @@ func (m *Mailboxes) retryShard(shard store.Shard) {
 	}
 	for left > 0 && h.conns.Len() > 0 && !h.away {
 		e := h.conns.Pop()
-		if m.conns.Conn(e.Slot).Gen() != e.Gen {
+		if r.conns.Conn(e.Slot).Gen() != e.Gen {
 			continue
 		}
-		for i := m.first[e.Slot]; i != 0; i = m.boxes[i].next {
-			if b := &m.boxes[i]; b.shard == shard {
+		for b := range r.table.of(e.Slot) {
+			if b.shard == shard {
 				b.held = false
 			}
 		}
-		if m.read(e) {
+		if r.read(e) {
 			left--
 		}
 	}
 	if away && left == 0 && !h.away {
 		h.away = true
-		h.next = m.loop.Now() + int64(retryDelay)
+		h.next = r.loop.Now() + int64(retryDelay)
 	}
 }

@@ -56,12 +56,13 @@ func New(r *conn.Records, out *output.Writer, groups *router.Members, record *in
 		recalls:   map[push.Handle]*recall{},
 		resends:   map[uint32]resend{},
 	}
+	t.follows = &follows{conns: r, node: r.Node(), tracker: t}
 	stored, err := newMailboxes(t, record)
 	if err != nil {
 		return nil, err
 	}
 	t.stored = stored
-	t.follows = &follows{conns: r, node: r.Node(), tracker: t, stored: stored}
+	t.follows.stored = stored
 	t.retries = retries{node: t.node, bySlot: map[uint32]map[messageID]*firstAttempt{}}
 	t.logs = &GroupLogs{
 		conns: r, node: r.Node(), loop: r.Loop, queues: r.Queues, tracker: t, out: out,
@@ -91,7 +92,7 @@ func (t *Tracker) Logs() *GroupLogs { return t.logs }
 // connection has other users.
 func (t *Tracker) UserAdded(slot uint32, c *conn.Conn, user string, further bool) {
 	waits := t.stored.register(slot, user, false)
-	t.stored.addName(false, user)
+	t.stored.shards.addName(false, user)
 	t.stored.addUser(slot, user)
 	if !waits || !further { // a further user gets only new group messages
 		t.follows.await(slot, user)
@@ -104,13 +105,13 @@ func (t *Tracker) UserAdded(slot uint32, c *conn.Conn, user string, further bool
 
 // UserRemoved undoes UserAdded. The connection stays in its groups.
 func (t *Tracker) UserRemoved(slot uint32, user string) {
-	t.stored.removeName(false, user)
+	t.stored.shards.removeName(false, user)
 	t.stored.removeUser(slot, user)
 }
 
 // GroupJoined starts the stored messages of a group that a connection has joined.
 func (t *Tracker) GroupJoined(slot uint32, group string) {
-	t.stored.addName(true, group)
+	t.stored.shards.addName(true, group)
 	t.stored.addGroups(slot)
 	t.stored.register(slot, group, true)
 }
@@ -118,12 +119,12 @@ func (t *Tracker) GroupJoined(slot uint32, group string) {
 // GroupLeft undoes GroupJoined.
 func (t *Tracker) GroupLeft(slot uint32, group string) {
 	t.logs.leave(slot, group)
-	t.stored.removeName(true, group)
+	t.stored.shards.removeName(true, group)
 }
 
 // Leave forgets the positions of a session that ends. The connection must still have its users and groups.
 func (t *Tracker) Leave(slot uint32, c *conn.Conn) {
-	t.stored.eachName(slot, c, t.stored.removeName)
+	t.stored.shards.eachName(slot, c, t.stored.shards.removeName)
 	t.stored.removeAll(slot)
 	t.logs.leave(slot, "")
 	delete(t.replaying, slot)
@@ -161,13 +162,13 @@ func (t *Tracker) Refill(slot uint32, c *conn.Conn, empty bool) bool {
 	if !empty {
 		return false
 	}
-	t.stored.drained(slot)
+	t.stored.backlog.drained(slot)
 	return !t.logs.advance(slot, c) && !t.resendLast(slot, c)
 }
 
 // Tick does the periodic work.
 func (t *Tracker) Tick() {
-	t.stored.retry()
+	t.stored.backlog.retry()
 	t.endOverduePauses()
 	t.retries.expire(t.loop.Now())
 }
@@ -175,7 +176,7 @@ func (t *Tracker) Tick() {
 // Due handles the deadlines conn.DueStore and conn.DueReplay.
 func (t *Tracker) Due(slot uint32, c *conn.Conn, kind uint8) {
 	if kind == conn.DueStore {
-		t.stored.schedule(slot)
+		t.stored.due.schedule(slot)
 	} else if c.State() == conn.StateOpen {
 		t.conns.MarkDirty(slot)
 	}
