@@ -3,6 +3,7 @@ package pushdapi
 import (
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/counter"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 )
 
@@ -119,16 +120,16 @@ func (s *Stats) BackEnds() (all []*Events) {
 
 // Inbox is what a node does with stored messages; totals are since its start.
 type Inbox struct {
-	Ready      bool   `json:"ready"`      // the store answers
-	Waiting    int64  `json:"waiting"`    // messages on their way to it
-	Stored     uint64 `json:"stored"`     // by this node
-	Duplicates uint64 `json:"duplicates"` // of them, that were there already
-	Refused    uint64 `json:"refused"`    // not stored, or nobody knows
-	Read       uint64 `json:"read"`       // for users who had been away, or were behind
-	Dropped    uint64 `json:"dropped"`    // that a user missed, since they were over a bound
-	Parked     uint64 `json:"parked"`     // given up: sent inbox.tries_max times, and never acknowledged
+	Ready      bool   `json:"ready"`   // the store answers
+	Waiting    int64  `json:"waiting"` // messages on their way to it
+	Stored     uint64 `json:"stored" record:"inbox.stored" metric:"pushd_inbox_stored_total" help:"Messages that this node has stored."`
+	Duplicates uint64 `json:"duplicates" metric:"pushd_inbox_duplicates_total" help:"Messages that the store recognized as duplicates."`
+	Refused    uint64 `json:"refused" record:"inbox.refused" metric:"pushd_inbox_refused_total" help:"Messages that the store refused or did not confirm."`
+	Read       uint64 `json:"read" metric:"pushd_inbox_read_total" help:"Stored messages read for users who were offline or behind."`
+	Dropped    uint64 `json:"dropped" record:"inbox.dropped" metric:"pushd_inbox_dropped_total" help:"Stored messages that a user missed because of a retention limit."`
+	Parked     uint64 `json:"parked" record:"inbox.parked" metric:"pushd_inbox_parked_total" help:"Stored messages that are no longer delivered, after inbox.tries_max deliveries without an acknowledgement."`
 
-	Paced uint64 `json:"paced,omitempty"` // writes at a limited rate, because the heap was nearly full
+	Paced uint64 `json:"paced,omitempty" help:"Writes that were admitted at a limited rate, because the heap was nearly full."`
 
 	// With several shards, the totals are those of all shards. The other fields describe Shard, which is that of
 	// the node's replica; "" is the main shard.
@@ -148,6 +149,9 @@ type Inbox struct {
 	Level Windows `json:"level,omitzero"`
 	Peak  Windows `json:"peak,omitzero"`
 }
+
+// InboxCounters are the counters in Inbox.
+var InboxCounters = counter.Of[Inbox]()
 
 // ShardAccess is a node's access to one shard of the store; see Inbox.
 type ShardAccess struct {
@@ -280,33 +284,6 @@ type Connections struct {
 	Max         int64            `json:"max"`
 	Sampled     int64            `json:"sampled"`  // in the sample of the tap
 	Accepted    Windows          `json:"accepted"` // per second
-}
-
-// Totals count since the node started.
-type Totals struct {
-	Accepted  uint64 `json:"accepted"`
-	Published uint64 `json:"published"`
-	Absent    uint64 `json:"absent"` // sends to a user with no connection
-	Kept      uint64 `json:"kept"`   // of them, held in a replay ring
-	Delivered uint64 `json:"delivered"`
-	BytesOut  uint64 `json:"bytes_out"`
-	Received  uint64 `json:"received"`
-	Pings     uint64 `json:"pings"`
-	Writes    uint64 `json:"writes"`      // write system calls on client sockets
-	WouldWait uint64 `json:"would_wait"`  // of them, that the socket did not take whole
-	UplinkNo  uint64 `json:"uplink_none"` // client uplink frames with nowhere to go
-
-	Offered      uint64 `json:"offered"` // put to a connection's queue, dropped ones included
-	BytesIn      uint64 `json:"bytes_in"`
-	AcceptErrors uint64 `json:"accept_errors"` // connections that could not be accepted
-	Upgrades     uint64 `json:"upgrades"`      // times that the node went on with another program
-
-	PingsSaved  uint64  `json:"pings_saved,omitempty"`  // not sent, since heartbeats have grown
-	DeadSeconds float64 `json:"dead_seconds,omitempty"` // silence of those closed by heartbeat, together
-
-	RetainedEvicted uint64 `json:"retained_evicted,omitempty"` // last values that retain.bytes_max discarded before they expired
-
-	Unstored uint64 `json:"unstored,omitempty" added:"5"` // stored messages that were sent as ordinary ones, for lack of a store
 }
 
 // Quantiles are in seconds.

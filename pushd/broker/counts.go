@@ -12,15 +12,13 @@ import (
 // Counts are totals since the node started, or those of one batch. Dropped has only the drops before a message
 // reached a loop; the loops count the rest.
 type Counts struct {
-	Published uint64 // messages accepted: one per user, group or broadcast
-	Probes    uint64 // test messages of the watchdog and of pushctl check
-	Lines     uint64 // of publish streams
-	BadLines  uint64 // lines and bodies without a valid message
-	Absent    uint64 // users without a connection
-	Kept      uint64 // of them, held in a replay ring
-	Unheard   uint64 // group messages and broadcasts without a recipient, on a node without peers
-	Unstored  uint64 // stored messages to a user or group that were sent as ordinary ones, for lack of a store
-	Dropped   [push.DropReasonCount]uint64
+	pushdapi.Totals
+
+	Probes   uint64 // test messages of the watchdog and of pushctl check
+	Lines    uint64 // of publish streams
+	BadLines uint64 // lines and bodies without a valid message
+	Unheard  uint64 // group messages and broadcasts without a recipient, on a node without peers
+	Dropped  [push.DropReasonCount]uint64
 
 	Streams    int64   // open now
 	StreamBusy float64 // the highest share of time, decayed over 10 s, that an open stream spends in batches and in Await
@@ -92,14 +90,11 @@ func (p *Broker) count(c *Counts) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	t := &p.total
-	t.Published += c.Published
+	pushdapi.TotalCounters.Add(&t.Totals, &c.Totals)
 	t.Probes += c.Probes
 	t.Lines += c.Lines
 	t.BadLines += c.BadLines
-	t.Absent += c.Absent
-	t.Kept += c.Kept
 	t.Unheard += c.Unheard
-	t.Unstored += c.Unstored
 	for i, n := range c.Dropped {
 		t.Dropped[i] += n
 	}

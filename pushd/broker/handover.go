@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
@@ -127,12 +128,9 @@ func (p *Broker) StillServes(ctx context.Context) bool {
 
 // each calls f with every counter and its stable name.
 func (c *Counts) each(f func(name string, v *uint64)) {
-	f("published", &c.Published)
+	pushdapi.TotalCounters.Each(&c.Totals, f)
 	f("lines", &c.Lines)
 	f("bad_lines", &c.BadLines)
-	f("absent", &c.Absent)
-	f("kept", &c.Kept)
-	f("unstored", &c.Unstored)
 	for i := range c.Dropped {
 		f("dropped."+push.DropReason(i).String(), &c.Dropped[i])
 	}

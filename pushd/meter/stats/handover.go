@@ -2,24 +2,14 @@ package stats
 
 import (
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
 // Each calls f with every total that only grows, by a name that stays.
 func (t *Totals) Each(f func(name string, v *uint64)) {
-	f("accepted", &t.Accepted)
-	f("offered", &t.Offered)
-	f("delivered", &t.Delivered)
-	f("bytes_out", &t.BytesOut)
-	f("bytes_in", &t.BytesIn)
-	f("received", &t.Received)
-	f("pings", &t.Pings)
-	f("pings_saved", &t.PingsSaved)
+	pushdapi.TotalCounters.Each(&t.Totals, f)
 	f("dead_ms", &t.DeadMS)
-	f("writes", &t.Writes)
-	f("would_wait", &t.WouldWait)
-	f("uplink_none", &t.UplinkNone)
-	f("upgrades", &t.Upgrades)
 	for i := range t.Dropped {
 		f("dropped."+push.DropReason(i).String(), &t.Dropped[i])
 	}

@@ -1,23 +1,16 @@
 package stats
 
-import "github.com/pushfleet/pushfleet/internal/push"
+import (
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
 
 // Totals count one loop's events since it started. They are plain numbers with
 // one owner, the loop, which hands out copies; copies are merged with Add.
 type Totals struct {
-	Accepted    uint64 // connections
-	Offered     uint64 // messages put to a connection's queue, dropped ones included
-	Delivered   uint64 // messages written whole to a socket
-	BytesOut    uint64 // bytes written to sockets
-	BytesIn     uint64 // bytes read from sockets
-	Received    uint64 // messages from clients
-	Pings       uint64 // heartbeats sent
-	PingsSaved  uint64 // not sent, since heartbeats have grown
-	DeadMS      uint64 // silence of those closed by heartbeat, together
-	Writes      uint64 // write system calls on client sockets
-	WouldWait   uint64 // of them, that the socket did not take whole
-	UplinkNone  uint64 // client uplink frames with nowhere to go
-	Upgrades    uint64 // of the node to another program, counted by its first loop
+	pushdapi.Totals
+
+	DeadMS      uint64 // total silence of the connections that the heartbeat closed
 	Dropped     [push.DropReasonCount]uint64
 	Closed      [push.CloseReasonCount]uint64
 	Open        [push.ProtoCount]int64 // connections now, by protocol; ProtoNone: handshake
@@ -28,19 +21,8 @@ type Totals struct {
 
 // Add merges a copy of another loop's totals.
 func (t *Totals) Add(o *Totals) {
-	t.Accepted += o.Accepted
-	t.Offered += o.Offered
-	t.Delivered += o.Delivered
-	t.BytesOut += o.BytesOut
-	t.BytesIn += o.BytesIn
-	t.Received += o.Received
-	t.Pings += o.Pings
-	t.PingsSaved += o.PingsSaved
+	pushdapi.TotalCounters.Add(&t.Totals, &o.Totals)
 	t.DeadMS += o.DeadMS
-	t.Writes += o.Writes
-	t.WouldWait += o.WouldWait
-	t.UplinkNone += o.UplinkNone
-	t.Upgrades += o.Upgrades
 	t.Sampled += o.Sampled
 	t.Queued += o.Queued
 	t.QueuedBytes += o.QueuedBytes

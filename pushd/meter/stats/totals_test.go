@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
 // Every field of Totals must be merged, also those added later.
@@ -21,8 +22,7 @@ func TestTotalsAddMergesEveryField(t *testing.T) {
 	eachNumber(&b, func(_ string, v reflect.Value, i int) { set(v, 1000) })
 	b.Add(&a)
 	eachNumber(&b, func(name string, v reflect.Value, i int) {
-		var want Totals
-		w := reflect.ValueOf(&want).Elem().Field(0)
+		w := reflect.ValueOf(new(uint64)).Elem()
 		set(w, 1000+i)
 		if got := v.Convert(w.Type()); got.Uint() != w.Uint() {
 			t.Errorf("%s = %v after Add, want %v", name, got, w)
@@ -34,6 +34,13 @@ func eachNumber(t *Totals, f func(name string, v reflect.Value, i int)) {
 	v, n := reflect.ValueOf(t).Elem(), 0
 	for k := range v.NumField() {
 		name, field := v.Type().Field(k).Name, v.Field(k)
+		if field.Kind() == reflect.Struct {
+			pushdapi.TotalCounters.Each(&t.Totals, func(name string, counter *uint64) {
+				n++
+				f(name, reflect.ValueOf(counter).Elem(), n)
+			})
+			continue
+		}
 		if field.Kind() != reflect.Array {
 			n++
 			f(name, field, n)

@@ -15,18 +15,32 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
 )
 
-// A new figure is one line in one of the lists of this file: it is then in
-// /metrics, in records, in /v1/stats and at hand for guards.
+// A figure in one of the lists of this file is in /metrics, in records and in /v1/stats, and guards can
+// use it. A new counter in pushdapi.Totals or pushdapi.Inbox needs no line here.
 
 // node lists the figures of the node itself; what people look at first stands
 // first.
 func node() []Figure {
-	loops := slices.Concat(conns(), messages(), queues(), times(), handshakes())
+	loops := slices.Concat(conns(), messages(), addedTotals(), queues(), times(), handshakes())
 	for i := range loops {
 		loops[i].ofLoops = true
 	}
 	silent := peak(level("loops.silent", "pushd_loops_silent", "", "Event loops that did not respond in time; their metrics are missing.", func(s *Sample) int { return len(s.SilentLoop) }))
 	return slices.Concat(loops, []Figure{silent}, state(), process(), goRuntime(), recorder(), tee(), engine(), inbox(), store(), links(), partitions(), lastValues(), backEnd(), outcomes(), problems(), fleetWide())
+}
+
+func totals() []Figure {
+	return counters(pushdapi.TotalCounters, func(s *Sample) *pushdapi.Totals { return &s.Totals })
+}
+
+// released returns a counter of release 0.4.0, so that it keeps its place among the recorded fields.
+func released(name string) Figure {
+	all := totals()
+	return all[slices.IndexFunc(all, func(f Figure) bool { return f.Name == name })]
+}
+
+func addedTotals() []Figure {
+	return slices.DeleteFunc(totals(), func(f Figure) bool { return !f.added })
 }
 
 func conns() []Figure {
@@ -45,10 +59,10 @@ func conns() []Figure {
 		level("conns.sampled", "", "", "Connections that a tee is mirroring.", func(s *Sample) int64 { return s.Connections.Sampled }),
 		level("users", "pushd_users", "", "Users with a connection.", func(s *Sample) int64 { return s.Users }),
 		level("groups", "pushd_groups", "", "Groups with a member.", func(s *Sample) int64 { return s.Groups }),
-		total("accepts", "pushd_accepted_total", "", "Connections accepted.", func(s *Sample) uint64 { return s.Totals.Accepted }),
-		total("accept_errors", "", "", "Connections that could not be accepted.", func(s *Sample) uint64 { return s.Totals.AcceptErrors }),
+		released("accepts"),
+		released("accept_errors"),
 		total("closed", "", "", "Connections closed.", func(s *Sample) uint64 { return sum(s.ClosedBy) }),
-		total("upgrades", "pushd_upgrades_total", "", "In-place upgrades of this node.", func(s *Sample) uint64 { return s.Totals.Upgrades }),
+		released("upgrades"),
 		level("knobs.revision", "pushd_knob_revision", "", "Knob changes on this node since it started.", func(s *Sample) uint64 { return s.KnobRevision }),
 		level("knobs.fleet_revision", "pushd_knob_fleet_revision", "", "Keeper revision that the node has applied; 0 without keepers.", func(s *Sample) uint64 { return s.Follow.Revision }),
 	}, byProto,
@@ -63,21 +77,10 @@ func messages() []Figure {
 		reasons = append(reasons, r.String())
 	}
 	return slices.Concat([]Figure{
-		total("published", "pushd_published_total", "", "Messages accepted by the server API.", func(s *Sample) uint64 { return s.Totals.Published }),
-		total("absent", "pushd_absent_total", "", "Messages sent to a user without a connection.", func(s *Sample) uint64 { return s.Totals.Absent }),
-		total("kept", "pushd_kept_total", "", "Messages to absent users that were buffered for replay.", func(s *Sample) uint64 { return s.Totals.Kept }),
-		total("unstored", "pushd_unstored_total", "", "Stored messages to a user or group that were sent without being stored, because the fleet had no store.", func(s *Sample) uint64 { return s.Totals.Unstored }),
-		total("offered", "", "", "Messages added to a connection's queue.", func(s *Sample) uint64 { return s.Totals.Offered }),
-		total("delivered", "pushd_delivered_total", "", "Messages written completely to a socket.", func(s *Sample) uint64 { return s.Totals.Delivered }),
-		total("received", "pushd_received_total", "", "Messages from clients.", func(s *Sample) uint64 { return s.Totals.Received }),
-		total("bytes_out", "pushd_out_bytes_total", "B", "Bytes written to client sockets.", func(s *Sample) uint64 { return s.Totals.BytesOut }),
-		total("bytes_in", "", "B", "Bytes read from client sockets.", func(s *Sample) uint64 { return s.Totals.BytesIn }),
-		total("writes", "pushd_writes_total", "", "Writes to client sockets. With io_uring, several writes can share one system call.", func(s *Sample) uint64 { return s.Totals.Writes }),
-		total("write_stalls", "pushd_would_wait_total", "", "Writes that a client socket did not accept completely (EAGAIN or a short write).", func(s *Sample) uint64 { return s.Totals.WouldWait }),
-		total("pings", "pushd_pings_total", "", "Heartbeats sent.", func(s *Sample) uint64 { return s.Totals.Pings }),
-		total("pings.saved", "pushd_pings_saved_total", "", "Heartbeats saved by the adaptive heartbeat interval.", func(s *Sample) uint64 { return s.Totals.PingsSaved }),
+		released("published"), released("absent"), released("kept"), released("offered"), released("delivered"), released("received"),
+		released("bytes_out"), released("bytes_in"), released("writes"), released("write_stalls"), released("pings"), released("pings.saved"),
 		total("pings.dead_seconds", "pushd_dead_seconds_total", "", "Total time for which connections were silent before the heartbeat timeout closed them.", func(s *Sample) float64 { return s.Totals.DeadSeconds }),
-		total("uplink_none", "pushd_uplink_none_total", "", "Client messages refused because there is no back end.", func(s *Sample) uint64 { return s.Totals.UplinkNo }),
+		released("uplink_none"),
 		total("drops", "", "", "Messages dropped for any reason.", func(s *Sample) uint64 { return sum(s.DroppedBy) }),
 	},
 		rates("published", "pushd_published_rate", "Messages accepted per second, decayed over the window.", func(s *Sample) pushdapi.Windows { return s.Published }),
@@ -344,23 +347,18 @@ func engine() []Figure {
 
 // inbox is what becomes of stored messages.
 func inbox() []Figure {
-	of := func(s *Sample) pushdapi.Inbox {
+	of := func(s *Sample) *pushdapi.Inbox {
 		if s.Inbox == nil {
-			return pushdapi.Inbox{}
+			return &pushdapi.Inbox{}
 		}
-		return *s.Inbox
+		return s.Inbox
 	}
-	return live(append(each("", "pushd_inbox_missed_total", "reason", "Stored messages that a user missed, by the retention limit that removed them.",
+	all := append(each("", "pushd_inbox_missed_total", "reason", "Stored messages that a user missed, by the retention limit that removed them.",
 		[]string{pushdapi.InboxMessages, pushdapi.InboxBytes, pushdapi.InboxAge, pushdapi.InboxDisk}, func(s *Sample) map[string]uint64 { return of(s).DroppedBy }),
 		level("", "pushd_inbox_ready", "", "1 while the message store is available.", func(s *Sample) int { return one(of(s).Ready) }),
 		level("inbox.writing", "pushd_inbox_writing_messages", "", "Messages being written to the store.", func(s *Sample) int64 { return of(s).Waiting }),
-		total("inbox.stored", "pushd_inbox_stored_total", "", "Messages that this node has stored.", func(s *Sample) uint64 { return of(s).Stored }),
-		total("", "pushd_inbox_duplicates_total", "", "Messages that the store recognized as duplicates.", func(s *Sample) uint64 { return of(s).Duplicates }),
-		total("inbox.refused", "pushd_inbox_refused_total", "", "Messages that the store refused or did not confirm.", func(s *Sample) uint64 { return of(s).Refused }),
-		total("", "pushd_inbox_read_total", "", "Stored messages read for users who were offline or behind.", func(s *Sample) uint64 { return of(s).Read }),
-		total("inbox.dropped", "pushd_inbox_dropped_total", "", "Stored messages that a user missed because of a retention limit.", func(s *Sample) uint64 { return of(s).Dropped }),
-		total("inbox.parked", "pushd_inbox_parked_total", "", "Stored messages that are no longer delivered, after inbox.tries_max deliveries without an acknowledgement.", func(s *Sample) uint64 { return of(s).Parked }),
-	)...)
+	)
+	return live(append(all, counters(pushdapi.InboxCounters, of)...)...)
 }
 
 // links are those to other nodes, all together; /v1/stats has each.

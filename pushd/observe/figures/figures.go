@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pushfleet/pushfleet/internal/counter"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/record"
 )
@@ -32,6 +33,9 @@ type Figure struct {
 	// ofLoops have no right number while a loop is silent: a counter that goes
 	// back and forth would show as traffic that never was.
 	ofLoops bool
+	// added figures are newer than release 0.4.0. Records have them last, because their fields are the
+	// columns of pushctl rec export.
+	added bool
 }
 
 // stored is v as records hold it.
@@ -75,6 +79,18 @@ func total[T value](name, metric, unit, help string, get func(*Sample) T) Figure
 	f := level(name, metric, unit, help, get)
 	f.Kind = record.Counter
 	return f
+}
+
+// counters returns a figure for each declared counter that has a metric or is recorded.
+func counters[T any](declared counter.Set[T], of func(*Sample) *T) (all []Figure) {
+	for _, c := range declared {
+		if c.Record != "" || c.Metric != "" {
+			f := total(c.Record, c.Metric, c.Unit, c.Help, func(s *Sample) uint64 { return *c.In(of(s)) })
+			f.added = c.Added
+			all = append(all, f)
+		}
+	}
+	return all
 }
 
 func live(figures ...Figure) []Figure {

@@ -130,10 +130,9 @@ func (l *Loops) total(s *Sample, t *stats.Totals) {
 	s.Connections.Total, s.Connections.ByProto = t.Conns(), t.OpenBy()
 	s.Connections.Handshaking, s.Connections.Sampled = t.Handshaking(), t.Sampled
 	s.Connections.Max = l.Shared.Knobs.ConnsMax.Get()
-	s.Totals = pushdapi.Totals{Accepted: t.Accepted, Published: c.Published, Absent: c.Absent, Kept: c.Kept, Unstored: c.Unstored,
-		Delivered: t.Delivered, BytesOut: t.BytesOut, Received: t.Received, Pings: t.Pings, Writes: t.Writes, WouldWait: t.WouldWait,
-		PingsSaved: t.PingsSaved, DeadSeconds: float64(t.DeadMS) / 1e3,
-		UplinkNo: t.UplinkNone, Upgrades: t.Upgrades, Offered: t.Offered, BytesIn: t.BytesIn, AcceptErrors: s.Totals.AcceptErrors}
+	pushdapi.TotalCounters.Add(&s.Totals, &t.Totals)
+	pushdapi.TotalCounters.Add(&s.Totals, &c.Totals)
+	s.Totals.DeadSeconds = float64(t.DeadMS) / 1e3
 	s.StreamBusyPercent = 100 * c.StreamBusy
 	s.CheckPublished, s.CheckDelivered = c.Probes, l.Shared.CheckDelivered.Load()
 	s.Unheard = c.Unheard

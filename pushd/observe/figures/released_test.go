@@ -10,6 +10,17 @@ import (
 	"github.com/pushfleet/pushfleet/internal/record"
 )
 
+// A counter without a place among the released fields needs the tag "added".
+func TestEveryCounterIsInTheCatalogue(t *testing.T) {
+	catalogue := node()
+	for _, counter := range totals() {
+		same := slices.DeleteFunc(slices.Clone(catalogue), func(f Figure) bool { return f.Field != counter.Field || f.Metric != counter.Metric })
+		if len(same) != 1 {
+			t.Errorf("the catalogue has the counter %s %s %d times", counter.Name, counter.Metric, len(same))
+		}
+	}
+}
+
 // TestReleasedNamesStay holds names that people have in searches and guards.
 func TestReleasedNamesStay(t *testing.T) {
 	taker := New(Config{Node: func(context.Context, *Sample) {}})

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"math"
 	"runtime"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -92,6 +93,9 @@ func New(c Config) *Taker {
 			at++
 		}
 	}
+	added := slices.DeleteFunc(slices.Clone(t.catalogue), func(f Figure) bool { return !f.added })
+	t.catalogue = slices.DeleteFunc(t.catalogue, func(f Figure) bool { return f.added })
+	t.catalogue = append(t.catalogue, added...)
 	return t
 }
 
@@ -199,6 +203,16 @@ func (t *Taker) Fields() (all []record.Field) {
 		}
 	}
 	return all
+}
+
+// AddedFields is the number of fields at the end of Fields that release 0.4.0 did not record.
+func (t *Taker) AddedFields() (n int) {
+	for _, f := range t.catalogue {
+		if f.added && !f.Live {
+			n++
+		}
+	}
+	return n
 }
 
 // Row puts the fields of a sample into v, which has room for them. before is

@@ -2,6 +2,7 @@ package recorder
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -25,11 +26,15 @@ type sampler struct {
 	queued, conns, user, system, waits, p50, p99, most int // where a look puts what it sees
 	sched                                              *hist.Spans
 
+	own int // index of the recorder's own three fields
+
 	took, written, last int64 // ns and bytes in all, and ns of the record before
 }
 
 func newSampler(t *figures.Taker) *sampler {
-	s := &sampler{taker: t, fields: append(t.Fields(),
+	fields := t.Fields()
+	own := len(fields) - t.AddedFields()
+	s := &sampler{taker: t, own: own, fields: slices.Insert(fields, own,
 		record.Field{Name: "recorder.time", Unit: "%", Kind: record.Counter, Scale: 1e-7, Help: "Time spent on recording, in % of one core, including waits."},
 		record.Field{Name: "recorder.took", Unit: "s", Kind: record.Peak, Scale: 1e-9, Help: "Time spent on the previous record."},
 		record.Field{Name: "recorder.bytes", Unit: "B", Kind: record.Counter, Help: "Bytes written by the recorder."})}
@@ -56,7 +61,8 @@ func (s *sampler) put(now *figures.Sample, before **figures.Sample, r *record.Re
 	s.begin(r, now.At)
 	s.taker.Row(now, *before, r.V)
 	*before = now
-	v := r.V[len(r.V)-3:]
+	v := r.V[s.own:]
+	copy(v[3:], v)
 	v[0], v[1], v[2] = s.took, s.last, s.written
 	s.last = time.Since(begin).Nanoseconds()
 	s.took += s.last

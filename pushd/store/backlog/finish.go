@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"sync/atomic"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -66,7 +67,7 @@ func (r *Reader) finish(ctx context.Context, q *request, l limits) error {
 	}
 	// A handler that hangs on one message has never seen the later ones. The gap repeats until it is acknowledged.
 	got.Missed = got.Missed || got.Parked > 0
-	r.count.read.Add(uint64(len(got.Messages)))
+	atomic.AddUint64(&r.count.totals.Read, uint64(len(got.Messages)))
 	return nil
 }
 
@@ -194,6 +195,6 @@ func (r *Reader) countAttempt(user string, cursor acks.Cursor, got *store.Batch)
 	}
 	got.Messages, got.From = got.Messages[old:], cursor.Top
 	got.Parked += int64(old)
-	r.count.parked.Add(uint64(old))
+	atomic.AddUint64(&r.count.totals.Parked, uint64(old))
 	r.cursors.Set(user, acks.Cursor{Seq: cursor.Top, Parked: got.Parked})
 }

@@ -57,7 +57,7 @@ type Reader struct {
 }
 
 type counters struct {
-	read, parked atomic.Uint64
+	totals pushdapi.Inbox // incremented atomically
 	// Messages that were lost, by the limit that they exceeded.
 	overCount, overBytes, overAge, overDisk atomic.Uint64
 }
@@ -116,11 +116,10 @@ func (r *Reader) Look(ctx context.Context, a store.Ask) (*store.Batch, error) {
 	}
 }
 
-// Report sets the metrics of reads and losses in f.
+// Report adds the metrics of reads and losses to f.
 func (r *Reader) Report(f *pushdapi.Inbox) {
 	c := &r.count
-	f.Read = c.read.Load()
-	f.Parked = c.parked.Load()
+	pushdapi.InboxCounters.Add(f, &c.totals)
 	f.DroppedBy = map[string]uint64{pushdapi.InboxMessages: c.overCount.Load(), pushdapi.InboxBytes: c.overBytes.Load(),
 		pushdapi.InboxAge: c.overAge.Load(), pushdapi.InboxDisk: c.overDisk.Load()}
 	for _, n := range f.DroppedBy {

@@ -21,7 +21,7 @@ const (
 var errWritesFail = errors.New("the store is not accepting messages")
 
 type writeStats struct {
-	stored, duplicates, refused atomic.Uint64
+	counts pushdapi.Inbox // incremented atomically
 
 	failures atomic.Int64              // consecutive writes
 	failedAt atomic.Pointer[time.Time] // the last of them
@@ -33,11 +33,11 @@ func (s *writeStats) record(begin, now time.Time, result store.WriteResult) {
 	s.rates.add(now, 0, 1)
 	switch {
 	case result.Err != nil:
-		s.refused.Add(1)
+		atomic.AddUint64(&s.counts.Refused, 1)
 	case result.Duplicate:
-		s.duplicates.Add(1)
+		atomic.AddUint64(&s.counts.Duplicates, 1)
 	default:
-		s.stored.Add(1)
+		atomic.AddUint64(&s.counts.Stored, 1)
 	}
 	if result.Err == errTooLarge {
 		return
@@ -61,12 +61,10 @@ func (s *writeStats) fault(now time.Time) error {
 // Fault returns an error while the store refuses the writes.
 func (w *Writer) Fault() error { return w.stats.fault(time.Now()) }
 
-// Report sets the metrics of writes in f.
+// Report adds the metrics of writes to f.
 func (w *Writer) Report(f *pushdapi.Inbox) {
 	f.Waiting = w.waiting()
-	f.Stored = w.stats.stored.Load()
-	f.Duplicates = w.stats.duplicates.Load()
-	f.Refused = w.stats.refused.Load()
+	pushdapi.InboxCounters.Add(f, &w.stats.counts)
 	f.Paced = w.pacer.paced.Load()
 	w.stats.rates.read(f)
 }

@@ -65,9 +65,8 @@ func (l *Layout) merge(parts []manager.Figures, own store.Shard) manager.Figures
 			sum.DroppedBy[reason] += n
 		}
 		if store.Shard(i) != own {
-			sum.Paced += b.Paced
-			sum.Waiting, sum.Stored, sum.Duplicates, sum.Refused = sum.Waiting+b.Waiting, sum.Stored+b.Stored, sum.Duplicates+b.Duplicates, sum.Refused+b.Refused
-			sum.Read, sum.Dropped, sum.Parked = sum.Read+b.Read, sum.Dropped+b.Dropped, sum.Parked+b.Parked
+			pushdapi.InboxCounters.Add(sum, b)
+			sum.Waiting += b.Waiting
 		}
 	}
 	return all

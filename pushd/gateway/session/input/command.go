@@ -133,7 +133,7 @@ func (s *commands) execute(slot uint32, c *conn.Conn, cmd *protocol.Command, los
 		s.positions.Stored().Acks().Ack(slot, cmd.Seq)
 	case protocol.CmdUp:
 		if s.node.Uplink == nil || s.node.HasUplink != nil && !s.node.HasUplink() {
-			s.conns.Totals.UplinkNone++
+			s.conns.Totals.UplinkNo++
 			return "no_uplink", errors.New("no back end is configured for client messages on this node")
 		}
 		return s.up(slot, c, cmd)

@@ -37,7 +37,7 @@ func TestAnswersToCommands(t *testing.T) {
 		if o := r.Node.Outcomes.Sample(0)[0]; o.Request != "command" || o.Reason != "bad_json" {
 			t.Errorf("invalid commands are not counted: %+v", o)
 		}
-		if n := r.Conns.Totals.UplinkNone; n != 1 {
+		if n := r.Conns.Totals.UplinkNo; n != 1 {
 			t.Errorf("%d uplink frames counted, want 1", n)
 		}
 		if n := r.Conns.Totals.Received; n != 13 {
