@@ -21,6 +21,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pushfleet/pushfleet/internal/procfs"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
@@ -58,7 +59,7 @@ type Group struct {
 func Start(ctx context.Context, program string, memory int64, specs []Spec) (*Group, error) {
 	g := &Group{Memory: memory}
 	if memory == 0 {
-		g.Memory = kilobytes("/proc/meminfo", "MemAvailable:") << 10 / 4 / int64(len(specs))
+		g.Memory = procfs.Host().Meminfo().Sum("MemAvailable") / 4 / int64(len(specs))
 	}
 	err := g.chooseCores()
 	if err != nil {
@@ -151,7 +152,7 @@ func (g *Group) run(ctx context.Context, program, base string, spec Spec) error 
 		return fmt.Errorf("cannot start: %w", err)
 	}
 	g.running.Go(func() { g.limitMemory(ctx, cmd.Process.Pid, kill) }) // ends with ctx
-	_ = cmd.Wait() // every exit is a failure, and cmd.ProcessState describes it
+	_ = cmd.Wait()                                                     // every exit is a failure, and cmd.ProcessState describes it
 	if ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -171,11 +172,11 @@ func lowerPriority() error {
 
 // limitMemory kills a shadow that exceeds its limit. If the machine runs out first, the kernel picks the shadow.
 func (g *Group) limitMemory(ctx context.Context, pid int, kill context.CancelCauseFunc) {
-	proc := "/proc/" + strconv.Itoa(pid)
-	_ = os.WriteFile(proc+"/oom_score_adj", []byte("1000"), 0) // only a second line of defence
+	process := procfs.Host().Process(pid)
+	_ = os.WriteFile("/proc/"+strconv.Itoa(pid)+"/oom_score_adj", []byte("1000"), 0) // only a second line of defence
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
-	for kilobytes(proc+"/status", "VmRSS:")<<10 <= g.Memory {
+	for process.Status().Sum("VmRSS") <= g.Memory {
 		select {
 		case <-ctx.Done():
 			return
@@ -183,14 +184,6 @@ func (g *Group) limitMemory(ctx context.Context, pid int, kill context.CancelCau
 		}
 	}
 	kill(fmt.Errorf("exceeded its memory limit of %s: reduce --sample or --amplify", units.Bytes(g.Memory)))
-}
-
-// kilobytes reads a field of a file in /proc, and returns 0 if it is missing.
-func kilobytes(path, field string) (n int64) {
-	text, _ := os.ReadFile(path)
-	_, rest, _ := strings.Cut(string(text), field)
-	_, _ = fmt.Sscan(rest, &n)
-	return n
 }
 
 func (g *Group) awaitReady(ctx context.Context) error {
