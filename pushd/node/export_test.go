@@ -1,8 +1,12 @@
 package node
 
 import (
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
+
+// Failures returns what the node reports to the assessment of its users' service.
+func (n *Node) Failures() []pushdapi.Series { return n.shared.Outcomes.Failures() }
 
 // BuildSuccessor does the first step of an upgrade within this process.
 func (n *Node) BuildSuccessor() error {

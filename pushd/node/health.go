@@ -75,5 +75,9 @@ func (n *Node) reportAck(user string, seq uint64) {
 }
 
 func (n *Node) countStoreLoss(user, knob string) {
-	n.shared.Outcomes.Failed(pushdapi.RequestStore, "", knob, outcome.Client{User: user})
+	var app string
+	if owner := n.shared.Apps.Of(user); owner != nil {
+		app = owner.Name
+	}
+	n.shared.Outcomes.Failed(pushdapi.RequestStore, app, knob, outcome.Client{User: user})
 }

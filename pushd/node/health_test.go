@@ -3,9 +3,11 @@ package node_test
 import (
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
@@ -41,4 +43,17 @@ func TestHealthShowsNothingElse(t *testing.T) {
 	f(n.PrivateAddr(), "POST", "/v1/send", "", 200)
 	f(n.PrivateAddr(), "POST", "/v1/send", "gw-2.example.com", 200)
 	f(n.PrivateAddr(), "POST", "/v1/send", "rebound.example.com", 403)
+}
+
+func TestLostStoredMessagesCountForTheirApplication(t *testing.T) {
+	t.Parallel()
+	n := testnode.Start(t, func(c *testnode.Config) {
+		withInbox(c)
+		c.Apps, c.Knobs["inbox.tries_max"] = []string{"shop"}, "1"
+	})
+	store(t, n, "shop:ann", "1")
+	waitFor(t, "the loss counts for the application", func() bool {
+		read(t, n, "user=shop:ann", 0).leave(n)
+		return slices.ContainsFunc(n.Failures(), func(s pushdapi.Series) bool { return s.Kind == pushdapi.RequestStore && s.App == "shop" })
+	})
 }
