@@ -212,7 +212,7 @@ gen-docs: build ## docs/reference, from the built programs (needs root)
 	GEN_DOCS=1 BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -run TestReference ./docs/e2e
 	GEN_DOCS=1 $(GO) test -trimpath -count=1 -run TestErrorReference ./internal/house
 
-dashboards-png: build $(RENDER)/node_modules/.package-lock.json ## screenshots of the dashboards, from a fleet that runs for 3 minutes
+dashboards-png: build $(RENDER)/node_modules/.package-lock.json ## screenshots of the dashboards, from a fleet that runs for 4 minutes on an idle machine
 	BIN=$(CURDIR)/bin DASHBOARDS_PNG=$(CURDIR)/dashboards/png $(GO) test -tags e2e -count=1 -run TestPictures ./dashboards/e2e
 
 clean: ## remove build output

@@ -23,11 +23,15 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
-// picturesFor is the time that the pictures show.
-const picturesFor = 3 * time.Minute
+const (
+	// picturesAfter is the time in which the clients connect. The pictures omit it.
+	picturesAfter = 30 * time.Second
+	// picturesFor is the time that the pictures show.
+	picturesFor = 3 * time.Minute
+)
 
-// TestPictures draws the dashboards of a fleet that lives a little: "make
-// dashboards-png" runs it, nothing else does.
+// TestPictures draws the dashboards of a fleet with one incident. Only "make dashboards-png" runs it.
+// It needs an idle machine, because the pictures show latencies.
 func TestPictures(t *testing.T) {
 	out := os.Getenv("DASHBOARDS_PNG")
 	if out == "" {
@@ -36,22 +40,23 @@ func TestPictures(t *testing.T) {
 	f := newFleet(t)
 	for _, n := range []string{"a", "b", "c"} {
 		links := []string{"--fleet", fmt.Sprintf("127.0.0.1:%d", port(n)+5)} // the first spare port is the client port of b
-		f.node(n, slices.Concat(following(), links, f.encrypted(n), []string{"--inbox", "3", "--knob", "inbox.bytes_max=64MB", "--app", "shop", "--app", "chat"})...)
+		f.node(n, slices.Concat(following(), links, f.encrypted(n), []string{"--inbox", "3", "--knob", "inbox.bytes_max=64MB", "--knob", "inbox.messages_max=1000", "--app", "shop", "--app", "chat"})...)
 		f.handshakes(n)
 	}
 	f.node("s", "--shadow", "--keeper", "off")
 	rules, _ := hurried(t, f.dir)
 	config, _ := f.scraping("a", "b", "c", "s")
 	prom := f.prometheus(config, rules)
-	end := time.After(picturesFor)
+	begin := time.After(picturesAfter)
 	for i, n := range []string{"a", "b", "c"} {
-		f.load(n, "soak", "--conns", []string{"400", "300", "350"}[i], "--ramp", "40/s", "--rate", []string{"150/s", "100/s", "120/s"}[i],
-			"--proto", "ws,sse=15%,stream=10%", "--profile", "fast,slow=2%,churn=3%", "--slow-bytes", "3000", "--churn", "20s", "--for", "10m",
+		f.load(n, "soak", "--conns", []string{"12000", "8000", "10000"}[i], "--ramp", "600/s", "--rate", []string{"300/s", "200/s", "240/s"}[i],
+			"--proto", "ws,sse=15%,stream=10%", "--profile", "fast,churn=1%", "--churn", "60s", "--for", "10m",
 			"--allow-loss", "--allow-invalid")
 	}
 	f.applications()
 	f.experiment("a", "s")
-	f.life(end)
+	<-begin
+	f.life(time.After(picturesFor))
 	for _, p := range f.nodes { // rendering needs the processors
 		p.Kill()
 	}
@@ -115,21 +120,16 @@ func shrink(file string) error {
 	return os.WriteFile(file, out.Bytes(), 0o644)
 }
 
-// life has something happen until the time of the pictures is over: knobs are
-// turned, a canary goes on its way, and some readers stand still for a while.
+// life changes knobs and the keepers' leader, and then starts the incident. It returns at the end.
 func (f *fleet) life(end <-chan time.Time) {
 	events := []func(){
-		func() { f.ctl("knob", "set", "queue.messages_max", "2048", "--why", "picture") },
 		func() {
 			f.ctl("knob", "set", "heartbeat.ws.interval", "20s", "--plan", "1,all", "--soak", "30s", "--no-wait", "--why", "picture")
 		},
-		func() {
-			f.ctl("knob", "set", "queue.soft_percent", "40", "--on", "node=a", "--for", "30s", "--why", "picture")
-		},
 		func() { f.ctl("keeper", "transfer") },
-		func() { f.stall("b") }, // last, because the figures at the top of a page show the final values
+		func() { f.stall("b") },
 	}
-	tick := time.NewTicker(picturesFor / time.Duration(len(events)+1))
+	tick := time.NewTicker(picturesFor / time.Duration(len(events)+2)) // the incident fills the last two fifths
 	defer tick.Stop()
 	for {
 		select {
@@ -172,8 +172,8 @@ func (f *fleet) applications() {
 	}
 }
 
-// stall has some readers of a node stand still.
+// stall connects clients to a node that stop reading. Their queues fill, and then drop messages.
 func (f *fleet) stall(node string) {
-	f.ctl("knob", "set", "queue.bytes_max", "64KiB", "--on", "node="+node, "--why", "picture")
-	f.load(node, "soak", "--conns", "25", "--profile", "stalled", "--rate", "150/s", "--size", "2000", "--for", "2m", "--allow-loss", "--allow-invalid")
+	f.ctl("knob", "set", "queue.bytes_max", "24KiB", "--on", "node="+node, "--why", "picture")
+	f.load(node, "soak", "--conns", "2400", "--profile", "stalled", "--rate", "1000/s", "--size", "9000", "--for", "2m", "--allow-loss", "--allow-invalid")
 }

@@ -66,7 +66,7 @@ func fleetBoard() *board {
 		column{`sum by (instance) (pushd_queued_oldest_seconds$S)`, "oldest", "s"},
 		column{`sum by (instance) (rate(pushd_cpu_user_seconds_total$S[1m]) + rate(pushd_cpu_system_seconds_total$S[1m]))`, "cores", "short"},
 		column{`sum by (instance) (pushd_memory_pss_bytes$S)`, "memory", "bytes"},
-		column{`sum by (instance) (pushd_knob_fleet_revision$S)`, "knob revision", ""},
+		column{`sum by (instance) (pushd_knob_fleet_revision$S)`, "revision", ""},
 		column{`sum by (instance) (pushd_knob_drift$S)`, "drift", ""},
 		column{`sum by (instance) (pushd_uptime_seconds$S)`, "uptime", "s"}))
 	return b

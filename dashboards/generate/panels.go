@@ -113,11 +113,15 @@ func heat(title string, l look, expr string) object {
 // column is one column of a table with a row per node.
 type column struct{ expr, title, unit string }
 
+// addressWidth is the width in pixels of an IPv4 address with a port.
+const addressWidth = 170
+
 // table joins the last values of several expressions by instance.
 func table(title string, l look, columns ...column) object {
 	names, order := object{"node_name": "node", "instance": "address"}, object{"node_name": 0, "instance": 1}
 	var asked []object
-	units := []object{}
+	wide := []object{{"id": "custom.minWidth", "value": addressWidth}}
+	overrides := []object{{"matcher": object{"id": "byName", "options": "address"}, "properties": wide}}
 	for i, c := range columns {
 		t := target("table", i, line{named(c.expr, nodeName), ""})
 		t["instant"], t["range"] = true, false
@@ -125,11 +129,11 @@ func table(title string, l look, columns ...column) object {
 		field := "Value #" + refID(i)
 		names[field], order[field] = c.title, i+2
 		if c.unit != "" {
-			units = append(units, object{"matcher": object{"id": "byName", "options": c.title}, "properties": []object{{"id": "unit", "value": c.unit}}})
+			overrides = append(overrides, object{"matcher": object{"id": "byName", "options": c.title}, "properties": []object{{"id": "unit", "value": c.unit}}})
 		}
 	}
 	p := panel("table", title, l, asked, object{}, object{"showHeader": true, "cellHeight": "sm"})
-	p["fieldConfig"] = object{"defaults": object{"custom": object{"align": "auto", "filterable": true, "minWidth": 90}}, "overrides": units}
+	p["fieldConfig"] = object{"defaults": object{"custom": object{"align": "auto", "filterable": true, "minWidth": 100}}, "overrides": overrides}
 	p["transformations"] = []object{
 		{"id": "merge", "options": object{}}, // the questions are of one instant
 		{"id": "organize", "options": object{"renameByName": names, "indexByName": order, "excludeByName": object{"Time": true}, "includeByName": object{}}},
