@@ -111,10 +111,7 @@ var assumptions = map[string]assumed{
 			x.t.Setenv("JWT", strings.TrimSpace(x.output("pushctl token --sub alice --key token.key")))
 			x.t.Setenv("SSL_CERT_FILE", "push.pem")
 		},
-		replace: []string{
-			"wss://push.example.com", "wss://localhost -o ndjson", "/etc/pushd/keys/", "",
-			"pushd …", "pushd --listen 127.0.0.1:7400 --listen-tls 127.0.0.1:443 --tls-cert push.pem --tls-key push.key",
-		},
+		replace: []string{"wss://push.example.com", "wss://localhost -o ndjson"},
 	},
 	"shards.md": {
 		node: gw1 + " --label region=us",

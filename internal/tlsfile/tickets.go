@@ -3,7 +3,6 @@ package tlsfile
 import (
 	"bytes"
 	"crypto/hkdf"
-	"crypto/rand"
 	"crypto/sha256"
 	"fmt"
 	"log/slog"
@@ -38,15 +37,9 @@ type TicketKeys struct {
 	period int64
 }
 
-// OpenTickets reads the secret, again when its file changes; "" is a secret of
-// this process alone.
+// OpenTickets reads the secret, again when its file changes.
 func OpenTickets(path string, log *slog.Logger) (*Tickets, error) {
-	t := &Tickets{path: path, log: log}
-	if path == "" {
-		_, err := rand.Read(t.secret[:])
-		return t, err
-	}
-	t.stamp = stamp(path)
+	t := &Tickets{path: path, log: log, stamp: stamp(path)}
 	return t, t.read()
 }
 

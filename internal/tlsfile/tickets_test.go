@@ -37,7 +37,7 @@ func TestTicketsOfServersWithOneSecret(t *testing.T) {
 	secret := strings.Repeat("s", 32)
 	write(secret + "\n")
 	change := time.Unix(0, 0).Add(1000 * 12 * time.Hour)
-	a, b, own := open(file), open(file), open("")
+	a, b := open(file), open(file)
 	reads := func(by *tlsfile.Tickets, at time.Time, of *tlsfile.Tickets, made time.Time, want bool) {
 		t.Helper()
 		if got := slices.Contains(by.Current(at).Keys(), of.Current(made).Keys()[0]); got != want {
@@ -49,7 +49,6 @@ func TestTicketsOfServersWithOneSecret(t *testing.T) {
 	reads(a, before, b, after, true)
 	reads(a, after, b, before, true)
 	reads(a, after.Add(12*time.Hour), b, before, false)
-	reads(a, before, own, before, false)
 
 	old := a.Current(before)
 	write("short")

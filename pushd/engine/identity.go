@@ -52,6 +52,18 @@ func deriveKey(secret string) (ed25519.PrivateKey, error) {
 	return ed25519.NewKeyFromSeed(seed), nil
 }
 
+// DeriveKey returns a key for one purpose that all nodes with the fleet's current secret share, or nil without a secret.
+func (e *Engine) DeriveKey(purpose string) []byte {
+	if e.keys == nil {
+		return nil
+	}
+	e.keys.mu.Lock()
+	secret := e.keys.secrets[0]
+	e.keys.mu.Unlock()
+	key, _ := hkdf.Key(sha256.New, []byte(secret), nil, "pushfleet nodes: "+purpose, sha256.Size) // it fails only for longer keys
+	return key
+}
+
 func certificate(key, signer ed25519.PrivateKey) (*tls.Certificate, error) {
 	forever := x509.Certificate{ // only its key and signature are checked
 		SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: "pushfleet node"},

@@ -8,6 +8,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/control/storage/erase"
 	"github.com/pushfleet/pushfleet/pushd/control/storage/maintain"
 	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/pushd/gateway/tickets"
 	"github.com/pushfleet/pushfleet/pushd/observe/assess"
 	"github.com/pushfleet/pushfleet/pushd/observe/selfprobe"
 )
@@ -50,6 +51,9 @@ func (n *Node) answer(ctx context.Context, question string) []byte {
 	}
 	if strings.HasPrefix(question, assess.Question) {
 		return n.assessor.Answer(question)
+	}
+	if strings.HasPrefix(question, tickets.Question) {
+		return n.tickets.Answer(question)
 	}
 	if strings.HasPrefix(question, erase.Question) {
 		return n.eraser.Answer(question)

@@ -19,6 +19,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/tickets"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
 	"github.com/pushfleet/pushfleet/pushd/meter/overload"
@@ -105,6 +106,7 @@ func (n *Node) build() error {
 	n.tap = n.newTap()
 	n.shared.Tap = n.tap
 	n.listen = listeners(&n.cfg)
+	n.tickets = tickets.New(n.ticketSalt)
 	if slices.ContainsFunc(n.listen, func(l *reactor.Listener) bool { return l.TLS }) {
 		n.shared.TLS, err = n.newTLSServer()
 		if err != nil {

@@ -61,8 +61,16 @@ func (n *Node) useConfig() {
 
 func (n *Node) newTLSServer() (*tlsconn.Server, error) {
 	c := n.config
-	return tlsconn.NewServer(tlsconn.ServerConfig{Knobs: n.knobs.tls, TicketSecret: n.cfg.TLS.TicketSecret, Refresh: c.ReloadTLS, Log: n.log,
-		Failing: func() error { return cmp.Or(slices.Concat(c.ClientCA.Failing(), c.Certificates.Failing())...) }})
+	keys := n.tickets.Keys
+	if file := n.cfg.TLS.TicketSecret; file != "" {
+		derived, err := tlsfile.OpenTickets(file, n.log)
+		if err != nil {
+			return nil, err
+		}
+		keys = func(now time.Time) [][32]byte { return derived.Current(now).Keys() }
+	}
+	return tlsconn.NewServer(tlsconn.ServerConfig{Knobs: n.knobs.tls, TicketKeys: keys, Refresh: c.ReloadTLS, Log: n.log,
+		Failing: func() error { return cmp.Or(slices.Concat(c.ClientCA.Failing(), c.Certificates.Failing())...) }}), nil
 }
 
 func (n *Node) withOwnApps(names []string) []string {

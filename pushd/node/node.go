@@ -45,6 +45,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/handshake"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tap"
+	"github.com/pushfleet/pushfleet/pushd/gateway/tickets"
 	"github.com/pushfleet/pushfleet/pushd/observe/assess"
 	"github.com/pushfleet/pushfleet/pushd/observe/conns"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
@@ -115,6 +116,7 @@ type Node struct {
 	drainer    *drain.Drainer
 	checker    *selfprobe.Checker
 	assessor   *assess.Assessor
+	tickets    *tickets.Ring
 	nodeInfo   *nodeinfo.Exchange
 	restart    chan string
 	probeUser  string // as whom the node connects to itself; "" if it does not
@@ -255,6 +257,9 @@ func (n *Node) Start(ctx context.Context) error {
 	n.state.Store(stateServing)
 	n.running.Go(func() { n.checker.Run(n.stop) })
 	n.running.Go(func() { n.assessor.Run(n.stop) })
+	if n.shared.TLS != nil {
+		n.running.Go(func() { n.tickets.Share(n.stop, n.askFirstPeer) })
+	}
 	n.running.Go(n.nodeInfo.Start(n.stop))
 	if n.converge != nil {
 		n.running.Go(func() { n.converge.Run(n.stop) })

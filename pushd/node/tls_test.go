@@ -21,6 +21,7 @@ import (
 	"github.com/gobwas/ws/wsutil"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
@@ -370,6 +371,32 @@ func TestTLSTicketsOfAFleet(t *testing.T) {
 		f(c, false)
 		f(own, false)
 	}
+}
+
+func TestFleetSharesItsTicketKeys(t *testing.T) {
+	t.Parallel()
+	keepers := testkeeper.Start(t, 1, nil)
+	files := tlstest.New(t).Issue(t.TempDir(), "push.example")
+	withTLS := func(c *testnode.Config) {
+		c.Listen, c.ListenTLS = []string{}, []string{"127.0.0.1:0"}
+		c.TLS.Certs, c.TLS.Keys = []string{files.Cert}, []string{files.Key}
+	}
+	trust, err := tlsfile.Client(files.CA)
+	if err != nil {
+		t.Fatal(err)
+	}
+	trust.ServerName = "push.example"
+	resumes := func(from, to *testnode.Node) bool {
+		trust.ClientSessionCache = tls.NewLRUClientSessionCache(1)
+		connect(t, from.Client(), trust, "stream", "user=a").conn.Close()
+		c := connect(t, to.Client(), trust, "stream", "user=a").conn
+		defer c.Close()
+		return c.ConnectionState().DidResume
+	}
+	a := fleetMember(t, keepers, "a", 0, withTLS)
+	resumes(a, a) // creates the first key
+	b := fleetMember(t, keepers, "b", 0, withTLS)
+	waitFor(t, "each node resumes the sessions of the other", func() bool { return resumes(a, b) && resumes(b, a) })
 }
 
 // TestTLSClientCertificates: who shows one is the user that it names.

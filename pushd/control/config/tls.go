@@ -13,7 +13,7 @@ const groupTLS = "TLS for clients"
 type TLS struct {
 	Certs, Keys  []string // PEM files
 	ClientCA     string   // "" = clients need no certificate
-	TicketSecret string   // of a fleet; "" = the node has one of its own
+	TicketSecret string   // "" = the nodes share random keys
 }
 
 // Pairs are the certificates with their keys; c must have been checked.
@@ -39,7 +39,7 @@ func tlsKeys() []key {
 			Value: settings.List(func(c *Config) *[]string { return &c.TLS.Keys })},
 		{Name: "tls.client_ca", Flag: "tls-client-ca", Group: groupTLS, Arg: "FILE", Help: "PEM CA certificates for mutual TLS; a client with a valid certificate needs no token, and the certificate identifies the user",
 			Value: settings.Text(func(c *Config) *string { return &c.TLS.ClientCA })},
-		{Name: "tls.ticket_secret_file", Flag: "tls-ticket-secret-file", Group: groupTLS, Arg: "FILE", Help: "secret of at least 32 bytes, shared by all nodes so that clients can resume TLS sessions on any node",
+		{Name: "tls.ticket_secret_file", Flag: "tls-ticket-secret-file", Group: groupTLS, Arg: "FILE", Help: "derive the keys of TLS session tickets from this secret of at least 32 bytes (default: the nodes share random keys)",
 			Value: settings.Text(func(c *Config) *string { return &c.TLS.TicketSecret })},
 	}
 }

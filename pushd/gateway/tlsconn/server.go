@@ -20,8 +20,9 @@ import (
 
 // ServerConfig is what a Server needs besides UseCertificates and UseClientCAs.
 type ServerConfig struct {
-	Knobs        Knobs
-	TicketSecret string // a file that the nodes of a fleet share; "" = a secret of this node's own
+	Knobs Knobs
+	// TicketKeys returns the keys of session tickets. The first one encrypts.
+	TicketKeys func(now time.Time) [][32]byte
 	// Refresh is called before a handshake, at most once a second, because new certificates may just have arrived.
 	Refresh func()
 	// Failing returns why newer certificates or client CAs are not in use, or nil.
@@ -36,7 +37,7 @@ type Server struct {
 
 	refresh func()
 	failing func() error
-	tickets *tlsfile.Tickets
+	tickets func(now time.Time) [][32]byte
 	gate    *gate
 	backlog *overload.Queue // of the handshakes that wait at the gate to begin
 	running sync.WaitGroup  // goroutines of handshakes
@@ -48,7 +49,7 @@ type Server struct {
 	mu     sync.Mutex
 	certs  []tls.Certificate
 	roots  *x509.CertPool
-	epoch  tlsfile.TicketKeys
+	keys   [][32]byte  // of tickets
 	config *tls.Config // nil after a change of certs or roots
 	looked time.Time   // when config was last compared with its sources
 
@@ -83,15 +84,11 @@ func (s *Server) certificates() []tls.Certificate {
 // lookEvery is how often files are looked at while clients come.
 const lookEvery = time.Second
 
-// NewServer reads the ticket secret for the first time; then it must be good.
-func NewServer(c ServerConfig) (*Server, error) {
-	t, err := tlsfile.OpenTickets(c.TicketSecret, c.Log)
-	if err != nil {
-		return nil, err
-	}
+// NewServer returns a server without certificates.
+func NewServer(c ServerConfig) *Server {
 	// Half of the processors: clients that are connected need the others.
-	return &Server{Knobs: c.Knobs, refresh: c.Refresh, failing: c.Failing, tickets: t, gate: &gate{most: max(1, min(runtime.NumCPU(), runtime.GOMAXPROCS(0))/2)},
-		backlog: newBacklog(), broken: tlsrecord.SelfTest(), log: c.Log}, nil
+	return &Server{Knobs: c.Knobs, refresh: c.Refresh, failing: c.Failing, tickets: c.TicketKeys, gate: &gate{most: max(1, min(runtime.NumCPU(), runtime.GOMAXPROCS(0))/2)},
+		backlog: newBacklog(), broken: tlsrecord.SelfTest(), log: c.Log}
 }
 
 // OwnRecords counts the connections that have tls.own_records now, and those since
@@ -144,11 +141,11 @@ func (s *Server) current() *tls.Config {
 		return c
 	}
 	s.refresh() // without the lock, because it may call UseCertificates
+	keys := s.tickets(now)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	epoch := s.tickets.Current(now)
 	ordered := preferred(s.certs, now)
-	if s.config != nil && slices.EqualFunc(ordered, s.config.Certificates, func(a, b tls.Certificate) bool { return a.Leaf == b.Leaf }) && epoch == s.epoch {
+	if s.config != nil && slices.EqualFunc(ordered, s.config.Certificates, func(a, b tls.Certificate) bool { return a.Leaf == b.Leaf }) && slices.Equal(keys, s.keys) {
 		return s.config
 	}
 	c := &tls.Config{
@@ -163,8 +160,8 @@ func (s *Server) current() *tls.Config {
 	if s.roots != nil {
 		c.ClientCAs, c.ClientAuth = s.roots, tls.VerifyClientCertIfGiven
 	}
-	c.SetSessionTicketKeys(epoch.Keys())
-	s.epoch, s.config = epoch, c
+	c.SetSessionTicketKeys(keys)
+	s.keys, s.config = keys, c
 	return c
 }
 

@@ -12,10 +12,8 @@ import (
 )
 
 func serverWith(t *testing.T, files ...tlsfile.Files) *Server {
-	s, err := NewServer(ServerConfig{Refresh: func() {}, Log: slog.New(slog.DiscardHandler)})
-	if err != nil {
-		t.Fatal(err)
-	}
+	keys := func(time.Time) [][32]byte { return make([][32]byte, 1) }
+	s := NewServer(ServerConfig{TicketKeys: keys, Refresh: func() {}, Log: slog.New(slog.DiscardHandler)})
 	var certs []tls.Certificate
 	for _, f := range files {
 		pair, err := tls.LoadX509KeyPair(f.Cert, f.Key)
