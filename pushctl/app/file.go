@@ -9,7 +9,6 @@ import (
 	"io"
 	"io/fs"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -108,7 +107,7 @@ func cannotWrite(name string, err error) error {
 
 // writeStream waits until a named pipe has a reader. It polls, because a signal does not end a blocking open.
 func writeStream(name string, info fs.FileInfo, write func(io.Writer) error) error {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := untilInterrupted()
 	defer stop()
 	f, err := os.OpenFile(name, os.O_WRONLY|syscall.O_NONBLOCK, 0)
 	for errors.Is(err, syscall.ENXIO) && info.Mode()&fs.ModeNamedPipe != 0 && ctx.Err() == nil {

@@ -63,9 +63,21 @@ func eachCommand(cs []*cli.Command, f func(*cli.Command)) {
 	}
 }
 
+// untilInterrupted returns a context that ends with Ctrl-C, SIGTERM or the loss of the terminal, so that a command
+// can undo its changes. Under nohup, a command outlives its terminal.
+func untilInterrupted() (context.Context, context.CancelFunc) {
+	signals := []os.Signal{os.Interrupt, syscall.SIGTERM}
+	if !hangUpIgnored {
+		signals = append(signals, syscall.SIGHUP)
+	}
+	return signal.NotifyContext(context.Background(), signals...)
+}
+
+var hangUpIgnored = signal.Ignored(syscall.SIGHUP)
+
 // Run obeys one command line and returns the exit status.
 func Run(args []string, e *Env, commands ...Command) int {
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := untilInterrupted()
 	defer stop()
 	app := New(e, commands...)
 	if len(args) > 0 && args[0] == CompleteWord {

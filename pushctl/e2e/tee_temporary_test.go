@@ -3,6 +3,7 @@ package e2e
 import (
 	"fmt"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"runtime"
 	"strings"
@@ -17,6 +18,7 @@ import (
 
 func TestTemporaryShadowsAreBoundedAndRemoved(t *testing.T) {
 	t.Parallel()
+	signal.Notify(make(chan os.Signal, 1), syscall.SIGHUP) // under nohup, pushctl would inherit that it is ignored
 	f := func(name, pushd string, signal syscall.Signal, wantCode int) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -28,6 +30,9 @@ func TestTemporaryShadowsAreBoundedAndRemoved(t *testing.T) {
 			sockets, _ := filepath.Glob(filepath.Join(c.tmp, "*", "*.sock"))
 			if len(sockets) != 2 || !strings.Contains(c.out.String(), "this machine also runs production") {
 				t.Fatalf("sockets %q:\n%s%s", sockets, c.out.String(), c.err.String())
+			}
+			if noted := strings.Contains(c.out.String(), "the temporary shadows run pushd"); noted != (pushd != "") {
+				t.Errorf("the output notes another version: %t\n%s", noted, c.out.String())
 			}
 			control := inspectShadow(t, sockets[0], "190 99 7 131072 64")
 			tried := inspectShadow(t, sockets[1], "190 99 7 4096 5")
@@ -44,6 +49,7 @@ func TestTemporaryShadowsAreBoundedAndRemoved(t *testing.T) {
 		})
 	}
 	f("killed", "", syscall.SIGKILL, -1)
+	f("the terminal is closed", "", syscall.SIGHUP, 3)
 	f("interrupted, with production on 0.4.0", filepath.Join(testrelease.Programs(t, testrelease.V040), "pushd"), syscall.SIGINT, 3)
 }
 

@@ -76,6 +76,10 @@ func (t *teeing) startShadows(o *experiment.Options, from *pushdapi.Client) (*te
 		o.To, o.More = shadows[1], shadows[2:]
 	}
 	t.announce(group, stats.Node, from.Addr())
+	own, err := o.Control.Node.Stats(t.c.Context)
+	if err == nil && own.Version != stats.Version {
+		t.notes = append(t.notes, fmt.Sprintf("the temporary shadows run pushd %s, but %s runs %s, so the verdict may not hold there", own.Version, stats.Node, stats.Version))
+	}
 	return group, nil
 }
 
