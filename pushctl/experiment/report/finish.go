@@ -98,7 +98,10 @@ func (r *Report) conclusion() string {
 	}
 	text := heading + " after " + length(r.length("aa")+r.length("ab")) + ": " + r.Why
 	if r.Result == verdict.Inconclusive && r.Stopped == nil && r.Settings.Method != "" {
-		text += "; try a longer --for or a larger --sample"
+		text += "; try a longer --for"
+		if r.Settings.Sample < 100 {
+			text += " or a larger --sample"
+		}
 	}
 	return text
 }
