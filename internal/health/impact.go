@@ -57,6 +57,9 @@ func (v *View) assessed() *pushdapi.Impact {
 		return all
 	}
 	impact.At, impact.Incidents, impact.Notices = impact.At.Add(offset), shift(impact.Incidents), shift(impact.Notices)
+	if slices.ContainsFunc(v.answered(), func(s *pushdapi.Stats) bool { return s.Impact != nil && s.Impact.By == s.Node && s.Node != impact.By }) {
+		impact.Notices = nil // the traffic of the other part of the fleet only seems to have fallen
+	}
 	// Nodes that do not reach each other assess separately, and each may see harm that the others cannot.
 	for _, s := range v.answered() {
 		if s.Impact != nil && s.Impact.By == s.Node && s.Node != impact.By && (s.Fleet == pushdapi.FleetOff || len(impact.Incidents) == 0) {

@@ -7,6 +7,7 @@ import (
 	"io"
 	"math"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -56,7 +57,7 @@ func (r *replay) step(step []Reading) *pushdapi.Impact {
 	var readings []Reading
 	for _, node := range step {
 		before, after := r.windows[node.Node], map[key]pushdapi.Numbers{}
-		reading := Reading{Node: node.Node, Series: slices.Clone(node.Series)}
+		reading := Reading{Node: node.Node, Series: slices.Clone(node.Series), Closed: node.Closed}
 		for k := range before {
 			if !slices.ContainsFunc(node.Series, func(s pushdapi.Series) bool { return s.SeriesKey == k }) {
 				reading.Series = append(reading.Series, pushdapi.Series{SeriesKey: k, Counts: pushdapi.Numbers{0}})
@@ -245,4 +246,116 @@ func TestThreeDaysOfDailyCyclesRaiseNothing(t *testing.T) {
 			t.Fatalf("at %v: %s", r.now, describe(got))
 		}
 	}
+}
+
+// A firewall cuts off the clients of one node. They return through the others, and every third attempt still hangs.
+func TestIncidentStaysWhileItsNodeHasNoClients(t *testing.T) {
+	f := func(name string, end Reading) {
+		t.Run(name, func(t *testing.T) {
+			r := newReplay()
+			reading := func(node string, connections, late uint32) Reading {
+				return Reading{Node: node, Series: []pushdapi.Series{
+					{SeriesKey: key{Kind: kindConnections}, Counts: pushdapi.Numbers{connections}},
+					{SeriesKey: key{Kind: pushdapi.RequestConnect}, Counts: pushdapi.Numbers{connections / 10}},
+					{SeriesKey: key{Kind: pushdapi.RequestLate, Reason: "socket"}, Counts: pushdapi.Numbers{late}, Users: sketchOf(float64(late))}}}
+			}
+			run := func(steps int, readings ...Reading) string {
+				return describe(r.run(slices.Repeat(recording{readings}, steps)).Incidents)
+			}
+			run(30, reading("gw-1", 30, 0), reading("gw-2", 30, 0))
+			run(12, reading("gw-1", 30, 0), reading("gw-2", 30, 30))
+			if got := run(120, reading("gw-1", 60, 0), reading("gw-2", 0, 0)); !strings.Contains(got, "gw-2 has no clients") {
+				t.Fatalf("got %q after ten minutes", got)
+			}
+			if got := run(1, reading("gw-1", 60, 0), end); got != "" {
+				t.Errorf("got %q at the end", got)
+			}
+		})
+	}
+	f("a client returns", Reading{Node: "gw-2", Series: []pushdapi.Series{{SeriesKey: key{Kind: kindConnections}, Counts: pushdapi.Numbers{1}}}})
+	f("the node is drained", Reading{Node: "gw-2", Closed: true})
+}
+
+// steps repeats one step of a node that has these counts.
+func steps(n int, counts map[key]uint32) recording {
+	reading := Reading{Node: "gw-1"}
+	for k, count := range counts {
+		s := pushdapi.Series{SeriesKey: k, Counts: pushdapi.Numbers{count}}
+		if k.Reason != "" {
+			s.Users = sketchOf(float64(count))
+		}
+		reading.Series = append(reading.Series, s)
+	}
+	return slices.Repeat(recording{{reading}}, n)
+}
+
+func TestUsualConnectionsAreNotLearnedFromALockout(t *testing.T) {
+	r := newReplay()
+	connections, blocked := key{Kind: kindConnections}, key{Kind: pushdapi.RequestBlocked, Reason: "denied"}
+	r.run(steps(30, map[key]uint32{connections: 60}))
+	got := describe(r.run(steps(240, map[key]uint32{connections: 30, blocked: 30})).Incidents)
+	if !regexp.MustCompile(`about 30 of (5[89]|60) users`).MatchString(got) {
+		t.Errorf("got %q after 20 minutes", got)
+	}
+	if got := r.run(steps(60, map[key]uint32{connections: 30})).Incidents; got == nil {
+		t.Error("the incident ended when the users gave up")
+	}
+}
+
+func TestRevokedTokenIsOneIncidentAcrossARestart(t *testing.T) {
+	r := newReplay()
+	connections, accepted := key{Kind: kindConnections}, key{Kind: pushdapi.RequestPublish, Part: "backend"}
+	r.run(steps(30, map[key]uint32{connections: 60, accepted: 75}))
+	before := r.run(steps(20, map[key]uint32{connections: 60, {Kind: accepted.Kind, Part: "backend", Reason: "token"}: 75})).Incidents
+	r.restart(t)
+	after := r.run(steps(20, map[key]uint32{connections: 60, {Kind: accepted.Kind, Part: unknownToken, Reason: "token"}: 75})).Incidents
+	if len(before) != 1 || len(after) != 1 || !after[0].Since.Equal(before[0].Since) || strings.Contains(after[0].Evidence, "have stopped") {
+		t.Errorf("before the restart: %s after it: %s", describe(before), describe(after))
+	}
+	if got := r.run(steps(12, map[key]uint32{connections: 60, accepted: 75})).Incidents; got != nil {
+		t.Errorf("with a valid token: %s", describe(got))
+	}
+}
+
+func TestNodeThatAloneRefusesLoginsIsNamed(t *testing.T) {
+	refusing := steps(1, map[key]uint32{{Kind: kindConnections}: 0, {Kind: pushdapi.RequestConnect, Reason: "signature"}: 10})[0][0]
+	refusing.Node = "gw-2"
+	accepting := steps(1, map[key]uint32{{Kind: kindConnections}: 60, {Kind: pushdapi.RequestConnect}: 10})[0][0]
+	got := describe(newReplay().run(slices.Repeat(recording{{accepting, refusing}}, 12)).Incidents)
+	if !strings.Contains(got, "settings of gw-2") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestBackEndThatIsCutOffFromOneNode(t *testing.T) {
+	f := func(name string, end ...uint32) {
+		t.Run(name, func(t *testing.T) {
+			r := newReplay()
+			run := func(n int, silent uint32, messages ...uint32) string {
+				var readings []Reading
+				for i, count := range messages {
+					node := fmt.Sprint("gw-", i+1)
+					counts := map[key]uint32{{Kind: kindConnections}: 20, {Kind: kindEntry, Part: node}: count, {Kind: pushdapi.RequestPublish, Part: "backend"}: count}
+					if i == 1 {
+						counts[key{Kind: pushdapi.RequestAPISilent, Reason: "timeout"}] = silent
+					}
+					reading := steps(1, counts)[0][0]
+					reading.Node = node
+					readings = append(readings, reading)
+				}
+				return describe(r.run(slices.Repeat(recording{readings}, n)).Incidents)
+			}
+			run(30, 0, 25, 25, 25)
+			run(3, 0, 25, 0, 25)
+			run(1, 2, 25, 0, 25)
+			if got := run(60, 0, 25, 0, 25); !strings.Contains(got, "do not reach the server API") {
+				t.Fatalf("got %q after five minutes", got)
+			}
+			if got := run(6, 0, end...); got != "" {
+				t.Errorf("got %q at the end", got)
+			}
+		})
+	}
+	f("the path works again", 25, 25, 25)
+	f("the back end avoids the node", 37, 0, 38)
 }

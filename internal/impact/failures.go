@@ -39,13 +39,13 @@ func (a *assessment) measure(e *effect, failures []*series, steps int) (h harm) 
 	}
 	app := failures[0].App
 	h.failed = math.Round(pushdapi.SketchCount(users))
-	connected := a.connected(app)
-	h.of = max(connected, h.failed, 1)
-	h.enough = h.failed >= min(usersMin, h.of)
+	connected, usual := a.connected(app), math.Round(a.usualOf(key{Kind: kindConnections, App: app}))
+	h.of = max(connected, min(usual, connected+h.failed), h.failed, 1) // users who keep reconnecting are often away
+	h.enough = h.failed >= min(usersMin, max(connected, 1))
 	if e.beforeLogin || e.chronic { // these users need not be connected
 		h.of = max(connected+h.failed, 1)
 		h.enough = h.failed >= usersMin
-		if usual := math.Round(a.usualOf(key{Kind: kindConnections, App: app})); usual >= max(connected, h.failed) {
+		if usual >= max(connected, h.failed) {
 			h.of = min(h.of, max(usual, 1))
 		}
 	}
@@ -143,7 +143,36 @@ func (a *assessment) assessFailure(id key, e *effect, failures []*series) {
 	}
 	if !e.sudden || h.share >= open.Share { // the users of its first burst are still affected
 		describeFailure(open, e, h, risen, steps)
+		open.Evidence += a.contrast(open, e)
 	}
+}
+
+// contrast points at the nodes themselves if only they refuse logins.
+func (a *assessment) contrast(open *entry, e *effect) string {
+	logins := a.series[key{Kind: pushdapi.RequestConnect, App: open.App}]
+	if !e.beforeLogin || logins == nil || len(logins.nodes) == 0 || len(open.Nodes) == 0 {
+		return ""
+	}
+	if slices.ContainsFunc(open.Nodes, func(node string) bool { return slices.Contains(logins.nodes, node) }) {
+		return ""
+	}
+	return "; the other nodes accept logins, so first compare the files and settings of " + open.Nodes[0] + " with theirs"
+}
+
+// joinRenamed ends each incident whose failures continue under another name, as when a restarted node no longer knows
+// the name of a revoked token.
+func (a *assessment) joinRenamed() {
+	all := slices.Clone(a.open)
+	a.open = slices.DeleteFunc(a.open, func(old *entry) bool {
+		i := slices.IndexFunc(all, func(e *entry) bool {
+			return old.Quiet && !e.Quiet && e.ID.Part == unknownToken && e.ID.Kind == old.ID.Kind && e.Since.After(old.Since)
+		})
+		if i >= 0 {
+			all[i].Since = old.Since
+			all[i].Awaited = include(all[i].Awaited, old.Awaited...)
+		}
+		return i >= 0
+	})
 }
 
 // absorbMissing replaces the incidents of missing users with the failure that explains them.
@@ -169,7 +198,8 @@ func (a *assessment) displaced(id key, e *effect, steps int) (fallen []key) {
 	}
 	for _, k := range a.fallen() {
 		logins := e.beforeLogin && (id.App == "" || id.App == k.App) && (k.Kind == kindUsers || k.Kind == pushdapi.RequestConnect && a.falls[key{Kind: kindUsers, App: k.App}] == 0 && a.isShrinking(k.App))
-		messages := (e.anonymous || id.Part == unknownToken) && k.Kind == pushdapi.RequestPublish && !a.takenOver(k)
+		nodeCutOff := k.Kind == kindEntry && len(a.taking) > 1 && a.remaining(k) <= stoppedShare
+		messages := (e.anonymous || id.Part == unknownToken) && (k.Kind == pushdapi.RequestPublish || nodeCutOff) && !a.takenOver(k)
 		if (logins || messages) && !a.usual[k].Fell.Before(began) && !(logins && a.left(k.App)) {
 			fallen = append(fallen, k)
 		}
@@ -186,7 +216,11 @@ func (a *assessment) isShrinking(app string) bool {
 
 // shortfall is the harm of a failure that only the fall of other series shows.
 func (a *assessment) shortfall(e *effect, fallen []key) (h harm) {
+	byNode := slices.ContainsFunc(fallen, func(k key) bool { return k.Kind == kindEntry })
 	for _, k := range fallen {
+		if byNode && k.Kind != kindEntry { // the tokens count the same messages
+			continue
+		}
 		if k.Kind == pushdapi.RequestConnect {
 			k.Kind = kindUsers
 		}

@@ -86,15 +86,24 @@ func (a *assessment) unserved(app string) bool {
 	return ok && share < 0.8
 }
 
-// takenOver reports whether another series of the kind has gained the traffic, as when a token is replaced.
+// takenOver reports whether other series of the kind have gained the traffic, as when a token is replaced, or a load
+// balancer avoids a node.
 func (a *assessment) takenOver(k key) bool {
+	enough := func(gain, usual float64) bool { return gain > max(a.usualOf(k)/2, 3*math.Sqrt(usual)) }
+	var gains, usuals float64
 	for other, s := range a.series {
-		gain := s.counts.last(lastingSteps).mean() - a.usualOf(other)
-		if other != k && other.Kind == k.Kind && other.Reason == "" && gain > max(a.usualOf(k)/2, 3*math.Sqrt(a.usualOf(other))) {
+		if other == k || other.Kind != k.Kind || other.Reason != "" {
+			continue
+		}
+		usual := a.usualOf(other)
+		gain := s.counts.last(lastingSteps).mean() - usual
+		if enough(gain, usual) {
 			return true
 		}
+		gains += gain
+		usuals += usual
 	}
-	return false
+	return enough(gains, usuals/lastingSteps)
 }
 
 // assessFalls opens an incident for each fall with evidence of harm, and gives a notice for the others.

@@ -13,6 +13,10 @@ func (a *assessment) recovered(e *entry) bool {
 	if e.Acknowledged || effect != nil && !e.Quiet {
 		return false
 	}
+	e.Deserted = a.deserted(e)
+	if e.Deserted != "" {
+		return false
+	}
 	proven := e.Proven >= e.Needed
 	if slices.ContainsFunc(e.Awaited, func(k key) bool { return !a.returned(k, proven) }) {
 		return false
@@ -24,6 +28,21 @@ func (a *assessment) recovered(e *entry) bool {
 		return a.covered == windowSteps && !slices.ContainsFunc(e.Failures, func(k key) bool { return a.of(k).sum() > 0 })
 	}
 	return effect != nil && effect.beforeLogin && a.isBack(key{Kind: kindConnections, App: e.App})
+}
+
+// deserted returns a node on which users had an incident's failures, and which has none of the application's clients
+// although it should. The successes of the other nodes say nothing about it.
+func (a *assessment) deserted(e *entry) (node string) {
+	connections := a.series[key{Kind: kindConnections, App: e.App}]
+	if e.Users == 0 || connections == nil || connections.counts.now() < float64(usersMin*len(a.taking)) {
+		return ""
+	}
+	for _, node := range e.Nodes {
+		if slices.Contains(a.taking, node) && !slices.Contains(connections.current, node) {
+			return node
+		}
+	}
+	return ""
 }
 
 // returned reports whether a fallen success is back. proven says that logins work again.

@@ -43,6 +43,7 @@ type entry struct {
 	Needed       float64 `json:"needed,omitempty"`   // successes that would prove a recovery
 	Proven       float64 `json:"proven,omitempty"`   // successes since the last failure
 	Quiet        bool    `json:"quiet,omitempty"`    // the failures have stopped
+	Deserted     string  `json:"deserted,omitempty"` // see assessment.deserted
 	Acknowledged bool    `json:"acknowledged,omitempty"`
 }
 
@@ -76,6 +77,7 @@ func (s *State) Next(now time.Time, by string, readings []Reading, complete bool
 	}
 	a.findFalls()
 	a.assessFailures()
+	a.joinRenamed()
 	a.assessFalls()
 	a.open = slices.DeleteFunc(a.open, a.recovered)
 	a.learn()
@@ -120,7 +122,7 @@ func (s *State) Impact() *pushdapi.Impact {
 func (s *State) Changes(before *State) (begun, recovered []pushdapi.Incident) {
 	only := func(in, notIn *State) (all []pushdapi.Incident) {
 		for _, e := range in.Open {
-			if !e.Acknowledged && !slices.ContainsFunc(notIn.Open, func(other entry) bool { return other.ID == e.ID && !other.Acknowledged }) {
+			if !e.Acknowledged && !slices.ContainsFunc(notIn.Open, func(other entry) bool { return other.App == e.App && other.Code == e.Code && !other.Acknowledged }) {
 				all = append(all, e.Incident)
 			}
 		}
@@ -137,6 +139,9 @@ func (e *entry) incident() pushdapi.Incident {
 	}
 	if e.Quiet {
 		i.Evidence += "; these failures have stopped, but nothing shows a recovery yet"
+		if e.Deserted != "" {
+			i.Evidence += ": " + e.Deserted + " has no clients"
+		}
 	}
 	return i
 }

@@ -58,6 +58,9 @@ func (e *entry) concerned() []key {
 	if e.ID.Kind == pushdapi.RequestTest {
 		all = append(all, e.ID)
 	}
+	if e.Users > 0 {
+		all = append(all, key{Kind: kindConnections, App: e.App})
+	}
 	for _, k := range e.Awaited {
 		if k.Kind == kindUsers || k.Kind == kindDelivered {
 			all = append(all, key{Kind: kindPublished, App: k.App}, key{Kind: kindDelivered, App: k.App})
@@ -99,7 +102,7 @@ func (a *assessment) learn() {
 			if s.counts.now() > 0 {
 				a.set(s.key, 1)
 			}
-		case s.Kind != kindEntry && s.Kind != kindCheck && a.known >= recentSteps:
+		case s.Kind != kindCheck && a.known >= recentSteps:
 			a.learnSuccess(s.key, s.counts.last(a.known))
 		}
 	}

@@ -18,11 +18,12 @@ const (
 type Reading struct {
 	Node   string            `json:"node"`
 	Series []pushdapi.Series `json:"series"`
+	Closed bool              `json:"closed,omitempty"` // the node takes no clients, as after a drain
 }
 
 // ReadingOf returns the reading in a sample that has passed History.Record.
 func ReadingOf(s *pushdapi.Stats) Reading {
-	r := Reading{Node: s.Node}
+	r := Reading{Node: s.Node, Closed: !s.Ready()}
 	for _, one := range s.Series {
 		one.Counts = one.Counts[max(0, len(one.Counts)-windowSteps):]
 		if slices.Max(one.Counts) > 0 || one.SeriesKey == (key{Kind: kindConnections}) {
@@ -76,11 +77,13 @@ type series struct {
 	users          pushdapi.Numbers
 	source, detail string
 	nodes          []string // that have counted something recently
+	current        []string // those of them that have in the last step
 }
 
 // window is the last minute of a fleet.
 type window struct {
 	series map[key]*series
+	taking []string // the nodes that take clients
 	// covered is the number of steps that some node knows, and known the number that all nodes know. A failure counts
 	// in any step, but a low count of successes means something only in a known step.
 	covered, known int
@@ -97,6 +100,9 @@ func windowOf(readings []Reading, complete bool) *window {
 		for i := range r.Series {
 			steps = max(steps, min(len(r.Series[i].Counts), windowSteps))
 			w.add(r.Node, &r.Series[i])
+		}
+		if !r.Closed {
+			w.taking = append(w.taking, r.Node)
 		}
 		w.covered, w.known = max(w.covered, steps), min(w.known, steps)
 	}
@@ -117,6 +123,9 @@ func (w *window) add(node string, one *pushdapi.Series) {
 	before := sum.counts.last(recentSteps).sum()
 	for age := 1; age <= min(windowSteps, len(one.Counts)); age++ {
 		sum.counts[windowSteps-age] += float64(one.Counts[len(one.Counts)-age])
+	}
+	if n := len(one.Counts); n > 0 && one.Counts[n-1] > 0 {
+		sum.current = append(sum.current, node)
 	}
 	if sum.counts.last(recentSteps).sum() > before {
 		sum.nodes, sum.source, sum.detail = append(sum.nodes, node), one.Source, one.Detail

@@ -2,10 +2,14 @@ package status
 
 import (
 	"errors"
+	"fmt"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
@@ -62,9 +66,27 @@ func acknowledge(o *app.Options, c *cli.Context) error {
 		}
 	}
 	if len(ended) == 0 {
-		return errors.New("no incident matches: pushctl status -o json lists them under impacts, and problems of components cannot be acknowledged")
+		return fmt.Errorf("no incident matches: %s; problems of components cannot be acknowledged", openIncidents(view.Nodes))
 	}
 	out := app.One(ended, func() []string { return table.Acknowledged(ended) })
 	out.Rows = app.Anys(ended)
 	return o.Print(out)
+}
+
+// openIncidents lists the arguments that would select each incident.
+func openIncidents(nodes []health.Node) string {
+	var all []string
+	for _, n := range nodes {
+		if n.Stats == nil || n.Stats.Impact == nil {
+			continue
+		}
+		for _, i := range n.Stats.Impact.Incidents {
+			all = append(all, strconv.Quote(strings.TrimSpace(i.App+" --code "+i.Code)))
+		}
+	}
+	if all == nil {
+		return "none is open"
+	}
+	slices.Sort(all)
+	return "try " + strings.Join(slices.Compact(all), " or ")
 }

@@ -38,6 +38,7 @@ func statusImpact(r *health.Report, entry *health.Impact, withConsequences, wide
 	lines := []string{st.Apply(stateMark(entry.Severity), Pad(strings.ToUpper(Safe(entry.Severity)), statusSeverity, false)) + title}
 	indent := strings.Repeat(" ", statusSeverity)
 	effects := slices.SortedStableFunc(slices.Values(entry.Effects), func(a, b pushdapi.Incident) int { return cmp.Compare(b.Users, a.Users) })
+	effects = slices.CompactFunc(effects, func(a, b pushdapi.Incident) bool { return a.Message == b.Message && slices.Equal(a.Nodes, b.Nodes) })
 	for _, effect := range effects {
 		lines = append(lines, Block(Safe(effect.Message+onNodes(effect.Nodes, r.Nodes)), indent)...)
 	}
