@@ -48,7 +48,11 @@ run_skipped() {
 }
 
 quick() {
-	base=$(git merge-base HEAD "${BASE:-@{upstream\}}" 2>/dev/null || git rev-parse --verify "${BASE:-HEAD}")
+	for trunk in ${BASE:-origin/HEAD origin/main main HEAD}; do
+		if git rev-parse -q --verify "$trunk" >/dev/null; then break; fi
+	done
+	base=$(git merge-base HEAD "$trunk")
+	echo "testing the changes since $trunk ($(git rev-parse --short "$base"))"
 	{ git diff --name-only --no-renames "$base" && git ls-files --others --exclude-standard; } >"$work/changed"
 	go run ./internal/testsupport/testreach <"$work/changed" >"$work/reached"
 	unit $(cat "$work/reached")

@@ -5,10 +5,12 @@ package main
 import (
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"os"
 	"os/exec"
 	"path"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -33,17 +35,23 @@ func run() error {
 	if err != nil {
 		return fmt.Errorf("go list: %w", err)
 	}
-	for _, dir := range parseGraph(string(packages)).reached(strings.Split(strings.TrimSpace(string(changed)), "\n")) {
+	g := parseGraph(string(packages))
+	err = g.findReads(os.DirFS("."))
+	if err != nil {
+		return err
+	}
+	for _, dir := range g.reached(strings.Split(strings.TrimSpace(string(changed)), "\n")) {
 		fmt.Println("./" + dir)
 	}
 	return nil
 }
 
 // graph has the direct and indirect dependencies of each folder's package, and of its tests.
-type graph struct{ code, tests map[string][]string }
+// reads has the paths outside that folder which its tests name.
+type graph struct{ code, tests, reads map[string][]string }
 
 func parseGraph(list string) graph {
-	g := graph{code: map[string][]string{}, tests: map[string][]string{}}
+	g := graph{code: map[string][]string{}, tests: map[string][]string{}, reads: map[string][]string{}}
 	for line := range strings.Lines(strings.ReplaceAll(list, modulePrefix, "")) {
 		words := strings.Fields(line)
 		if dir, ok := strings.CutSuffix(words[0], ".test"); ok {
@@ -57,6 +65,32 @@ func parseGraph(list string) graph {
 	return g
 }
 
+// relativePath matches a string literal that leaves its folder, up to the first wildcard or formatting verb.
+var relativePath = regexp.MustCompile(`"(\.\.(?:/[^"*%]*)?)["*%]`)
+
+func (g graph) findReads(root fs.FS) error {
+	for dir := range g.tests {
+		files, _ := fs.Glob(root, dir+"/*_test.go") // the pattern is valid
+		for _, file := range files {
+			text, err := fs.ReadFile(root, file)
+			if err != nil {
+				return err
+			}
+			for _, match := range relativePath.FindAllStringSubmatch(string(text), -1) {
+				g.reads[dir] = append(g.reads[dir], path.Join(dir, match[1]))
+			}
+		}
+	}
+	return nil
+}
+
+// isRead reports whether the tests of a folder name a file that is not Go source, or a folder above that file.
+func (g graph) isRead(dir, file string) bool {
+	return path.Ext(file) != ".go" && slices.ContainsFunc(g.reads[dir], func(read string) bool {
+		return read == file || strings.HasPrefix(file, read+"/")
+	})
+}
+
 // reached returns the folders to test, in order.
 func (g graph) reached(files []string) []string {
 	dirs := map[string]bool{"internal/house": true} // its tests read every source file and page
@@ -64,7 +98,7 @@ func (g graph) reached(files []string) []string {
 		owner := g.owner(file)
 		forTests := strings.HasSuffix(file, "_test.go") || strings.Contains(file, "/testdata/")
 		for dir, imports := range g.tests {
-			if file == "go.mod" || file == "go.sum" || dir == owner || !forTests && slices.Contains(imports, owner) {
+			if file == "go.mod" || file == "go.sum" || dir == owner || g.isRead(dir, file) || !forTests && slices.Contains(imports, owner) {
 				dirs[dir] = true
 			}
 		}

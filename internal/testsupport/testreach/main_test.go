@@ -3,6 +3,7 @@ package main
 import (
 	"strings"
 	"testing"
+	"testing/fstest"
 )
 
 func TestReached(t *testing.T) {
@@ -20,6 +21,10 @@ pushd/smoke.test
 pushd/e2e
 pushd/e2e.test units
 `)
+	source := `read("../docs/runbook.md"); glob("../boards/*.json"); root("..")`
+	if err := g.findReads(fstest.MapFS{"table/page_test.go": {Data: []byte(source)}}); err != nil {
+		t.Fatal(err)
+	}
 	f := func(files, want string) {
 		t.Helper()
 		got := strings.Join(g.reached(strings.Fields(files)), " ")
@@ -28,6 +33,8 @@ pushd/e2e.test units
 		}
 	}
 	f("docs/start.md", "internal/house")
+	f("docs/runbook.md", "internal/house table")
+	f("boards/fleet.json", "internal/house table")
 	f("units/parse.go", "internal/house pushd/smoke queue units")
 	f("units/parse_test.go", "internal/house units")
 	f("units/testdata/fuzz/1", "internal/house units")
