@@ -178,7 +178,7 @@ soak: build ## steady load for SOAK (30m); fails when a message is lost
 package: ## dist/pushfleet_VERSION_ARCH.deb; ARCH=arm64 to cross-compile
 	@scripts/package.sh
 
-release: ## dist/release: archives, .deb, .rpm and checksums for amd64 and arm64
+release: ## dist/release: archives, .deb, .rpm, images and checksums for amd64 and arm64
 	@scripts/release.sh
 
 image: ## dist/pushfleet_VERSION_ARCH.oci.tar, a container image

@@ -10,7 +10,7 @@ updates:
         # These modules write our stored data, so each update gets its own review.
         exclude-patterns: ["github.com/nats-io/*", "github.com/hashicorp/raft*"]
   - package-ecosystem: npm
-    directories: [/clients/js, /dashboards/render, /pushd/e2e]
+    directories: [/clients/js, /dashboards/render, /examples/wake, /pushd/e2e]
     schedule:
       interval: weekly
     groups:

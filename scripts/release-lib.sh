@@ -3,7 +3,7 @@
 # to choose another.
 : "${GO:=go}"
 if [ -z "${VERSION:-}" ]; then
-	VERSION=$(git describe --tags 2>/dev/null | sed 's/^v//; s/-/+/; s/-/./g') || true
+	VERSION=$(git describe --tags 2>/dev/null | sed 's/^v//; s/^\([0-9.]*\)-\([a-z]\)/\1~\2/; s/-/+/; s/-/./g') || true
 	[ -n "$VERSION" ] || VERSION=0.5.0~dev+$(git rev-list --count HEAD).$(git rev-parse --short HEAD)
 fi
 TAG=$(printf %s "$VERSION" | tr -c 'A-Za-z0-9_.-' -) # of the image

@@ -1,5 +1,5 @@
 #!/bin/sh
-# Builds the packages, archives and checksums of a release in DIST (dist/release).
+# Builds the packages, archives, images and checksums of a release in DIST (dist/release).
 # ARCHES and LAPTOPS select the architectures and the other systems for pushctl.
 set -eu
 cd "$(dirname "$0")/.."
@@ -8,6 +8,7 @@ cd "$(dirname "$0")/.."
 export VERSION DIST
 for arch in ${ARCHES:-amd64 arm64}; do
 	ARCH=$arch scripts/package.sh --all
+	ARCH=$arch scripts/image.sh
 	for os in ${LAPTOPS-darwin windows}; do
 		dir=$STAGE/$os-$arch
 		CGO_ENABLED=0 GOOS=$os GOARCH=$arch $GO build -trimpath \

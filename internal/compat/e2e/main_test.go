@@ -14,7 +14,7 @@ import (
 
 // record makes the list of a release: what every run of its programs shows.
 //
-//	BIN=folder go test -run TestPromises -record ../testdata/NAME/promises.txt -count=3 ./internal/compat/e2e
+//	BIN=folder go test -tags e2e -run TestPromises -count=3 ./internal/compat/e2e -record ../testdata/NAME/promises.txt
 var record = flag.String("record", "", "write what BIN promises to `FILE`, or take from it what is not there in each run")
 
 var bin string // folder of the built programs
