@@ -24,7 +24,7 @@ func adviceFor(request, reason string) string {
 
 // isSymptom reports whether a reason is mostly the effect of a problem in the fleet.
 func isSymptom(reason string) bool {
-	return slices.Contains([]string{"store", "busy", "memory", "keys", "tls_busy", "max_conns", "gone", "handshake_timeout", "retention", "no_uplink"}, reason)
+	return slices.Contains([]string{"store", "busy", "memory", "keys", "tls_busy", "max_conns", "gone", "handshake_timeout", "retention", "no_uplink", "replay", "group_log"}, reason)
 }
 
 // explain prefers the node's own error message to advice, which has to guess among the causes of a code.

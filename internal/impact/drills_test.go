@@ -359,3 +359,21 @@ func TestBackEndThatIsCutOffFromOneNode(t *testing.T) {
 	f("the path works again", 25, 25, 25)
 	f("the back end avoids the node", 37, 0, 38)
 }
+
+// The back end keeps sending to the users who have left.
+func TestUsersWhoLogOutWithinAMinuteAreNoIncident(t *testing.T) {
+	r := newReplay()
+	step := func(users, leaving uint32) recording {
+		return steps(1, map[key]uint32{{Kind: kindConnections}: users, {Kind: kindLeave}: leaving, {Kind: kindPublished}: 60, {Kind: kindDelivered}: users})
+	}
+	r.run(slices.Repeat(step(60, 0), 14))
+	for i := range uint32(30) {
+		var leaving uint32
+		if i < 12 {
+			leaving = 2 // of 2.5; the others have no close frame
+		}
+		if got := r.run(step(60-min(30, (i+1)*5/2), leaving)).Incidents; got != nil {
+			t.Fatalf("step %d: %s", i, describe(got))
+		}
+	}
+}

@@ -59,7 +59,7 @@ func (e *entry) concerned() []key {
 		all = append(all, e.ID)
 	}
 	if e.Users > 0 {
-		all = append(all, key{Kind: kindConnections, App: e.App})
+		all = append(all, key{Kind: kindConnections, App: e.App}, key{Kind: kindUsers, App: e.App})
 	}
 	for _, k := range e.Awaited {
 		if k.Kind == kindUsers || k.Kind == kindDelivered {
@@ -102,10 +102,17 @@ func (a *assessment) learn() {
 			if s.counts.now() > 0 {
 				a.set(s.key, 1)
 			}
+		case s.Kind == kindLeave && a.isEmptying(): // these users are not replaced, as the usual ones are
 		case s.Kind != kindCheck && a.known >= recentSteps:
 			a.learnSuccess(s.key, s.counts.last(a.known))
 		}
 	}
+}
+
+// isEmptying reports whether the fleet has clearly fewer connections than a minute ago.
+func (a *assessment) isEmptying() bool {
+	c := a.of(key{Kind: kindConnections}).last(max(a.known, 1))
+	return c.now() < (1-fallShare)*c[0]
 }
 
 func towards(from, to float64, within time.Duration) float64 {
