@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"encoding/pem"
 	"fmt"
+	"io"
 	"maps"
 	"net"
 	"net/http"
@@ -80,7 +81,7 @@ func TestDashboardsAndAlerts(t *testing.T) {
 	f.ctl("knob", "set", "queue.messages_max", "2048", "--why", "a change to mark")
 
 	disturbed := calm(t, prom)
-	f.node("g", "--inbox", "1", "--app", "shop") // for the panels of the store and of applications
+	f.node("g", "--inbox", "1", "--app", "shop", "--app", "chat") // for the panels of the store and of applications
 	change("a", "b", "c", "s", "g")
 	for _, s := range servers {
 		t.Run("panels on "+s.name, func(t *testing.T) {
@@ -162,6 +163,8 @@ func (f *fleet) trouble(prom server, names []string, change func(...string), alo
 		}
 		watch(what, alert)
 	}
+	f.lockOut("g", "shop", 30)
+	f.lockOut("g", "chat", 1)
 	f.knobTrouble()
 	f.queueTrouble()
 	f.smallNode()
@@ -171,7 +174,7 @@ func (f *fleet) trouble(prom server, names []string, change func(...string), alo
 		run(f.t, "curl", "-s", private("f")+"/v1/send", "-d", `{"users":["a"`+strings.Repeat(`,"b"`, 20)+`],"class":"stored","data":"`+strings.Repeat("x", 33_000)+`"}`)
 	}
 	fill()
-	change("a", "b", "c", "d", "e", "f", "s")
+	change("a", "b", "c", "d", "e", "f", "s", "g")
 	watch("knobs", "PushfleetKnobDrift", "PushfleetCanaryForgotten", "PushfleetNodeValueForgotten")
 	// Nodes that refuse a value end the canary.
 	f.ctl("knob", "set", "heartbeat.ws.timeout", "1s", "--now", "--all", "--why", "a value that no node takes", "--no-wait")
@@ -195,6 +198,7 @@ func (f *fleet) trouble(prom server, names []string, change func(...string), alo
 	watch("nor a back end", "PushfleetBackEndFails")
 	watch("readers that do not read", "PushfleetTimeToCap", "PushfleetNeverDrains", "PushfleetWait", "PushfleetManyNearTheirLimit",
 		"PushfleetOldestMessage", "PushfleetSlowDelivery", "PushfleetDrops")
+	watch("users who cannot log in", "PushfleetSomeUsersAffected", "PushfleetUsersAffected")
 	f.ctlOf("b", "knob", "set", "queue.normal.policy", "disconnect", "--why", "test")
 	watch("readers that are given up", "PushfleetSlowCloses")
 	f.unread("b")
@@ -220,6 +224,28 @@ func (f *fleet) trouble(prom server, names []string, change func(...string), alo
 	watch("a majority that is lost", "PushfleetNoLeader", "PushfleetKeeperDown", "PushfleetKeeperLost")
 	if len(want) > 0 {
 		f.t.Errorf("never fired: %v", slices.Sorted(maps.Keys(want)))
+	}
+}
+
+// lockOut admits only some users of an application. Five more keep trying, each from an address of its own.
+func (f *fleet) lockOut(node, app string, admitted int) {
+	f.ctlOf(node, "knob", "set", "app."+app+".conns_max", strconv.Itoa(admitted), "--why", "test")
+	ctx := f.t.Context()
+	var users sync.WaitGroup
+	f.t.Cleanup(users.Wait)
+	for i := range admitted + 5 {
+		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 9, byte(1+i))}}
+		user := http.Client{Transport: &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}}
+		url := fmt.Sprintf("http://%s/connect?user=%s:u%d", client(node), app, i)
+		users.Go(func() {
+			for ; ctx.Err() == nil; <-time.After(time.Second) {
+				request, _ := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+				if response, err := user.Do(request); err == nil {
+					_, _ = io.Copy(io.Discard, response.Body) // until the test ends
+					response.Body.Close()
+				}
+			}
+		})
 	}
 }
 
