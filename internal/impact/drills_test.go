@@ -377,3 +377,12 @@ func TestUsersWhoLogOutWithinAMinuteAreNoIncident(t *testing.T) {
 		}
 	}
 }
+
+// A replay buffer overflows because something else has kept its client away, which status must name as the cause.
+func TestOverflowedReplayIsASymptom(t *testing.T) {
+	counts := map[key]uint32{{Kind: kindConnections}: 60, {Kind: pushdapi.RequestResume, Reason: "replay"}: 20}
+	got := newReplay().run(steps(12, counts)).Incidents
+	if len(got) != 1 || !got[0].Symptom {
+		t.Errorf("got %+v, want one incident that is a symptom", got)
+	}
+}
