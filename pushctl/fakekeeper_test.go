@@ -120,6 +120,11 @@ func (k *fakeKeeper) handler() http.Handler {
 		})
 	}
 	on("GET /v1/status", func(*http.Request) (any, *keeperapi.Error) { return k.status(), nil })
+	on("POST /v1/nodes/gw-9/remove", removeWithLostResponse)
+	on("GET /v1/trust", func(*http.Request) (any, *keeperapi.Error) {
+		done := keeperapi.Rotation{Phase: keeperapi.RotationDone}
+		return keeperapi.Trust{CA: done, Secret: done}, nil
+	})
 	on("GET /v1/knobs", func(*http.Request) (any, *keeperapi.Error) { return k.knobs, nil })
 	on("GET /v1/knobs/{name}", func(r *http.Request) (any, *keeperapi.Error) { return k.known(r) })
 	on("GET /v1/knobs/{name}/history", k.historyOf)
@@ -532,4 +537,13 @@ func (k *fakeKeeper) watch(w http.ResponseWriter, r *http.Request) {
 		{Revision: 421, Kind: keeperapi.KindNodeNacked, At: at + 12, Node: "gw-2", Value: "too small: raise it"}}})
 	w.(http.Flusher).Flush()
 	<-r.Context().Done()
+}
+
+// removeWithLostResponse answers a removal as a keeper does that gets the request for the second time.
+func removeWithLostResponse(r *http.Request) (any, *keeperapi.Error) {
+	var request keeperapi.RemoveRequest
+	if json.NewDecoder(r.Body).Decode(&request) != nil || !request.DryRun {
+		return keeperapi.Removal{Node: "gw-9"}, nil
+	}
+	return keeperapi.Removal{Node: "gw-9", Keeper: true, Parts: []string{"node", "keeper"}, Warnings: []string{"erase its disk"}}, nil
 }

@@ -23,7 +23,8 @@ func (s *Server) removeNode(ctx context.Context, r *http.Request, who identity, 
 	if who.Token != "" && (who.Token == b.Token || who.Token == keeperapi.HostAdmin(id)) {
 		return nil, refuse(keeperapi.CodeRole, "removing %s revokes the token %s, which you are using: run this command as root on another host with a keeper, or get your own token with pushctl invite --operator admin and pushctl join", id, who.Token)
 	}
-	if stops != nil && !b.Force && !repeated {
+	undecided := stops != nil && stops.Code == keeperapi.CodeBusy // a repeated removal must report the store too
+	if stops != nil && !b.Force && (!repeated || undecided) {
 		return nil, cmp.Or(s.cfg.Trust.CheckMajority(id), error(stops)) // --force overrides only the latter
 	}
 	plan := removalPlan{host: host, keepers: len(t.Keepers()), replica: isReplica, store: effect, forced: stops != nil}

@@ -61,6 +61,9 @@ func removeNode(f *app.Fleet, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	if !older && len(r.Parts) == 0 && len(plan.Parts) > 0 { // the request was sent again after its response was lost
+		r = plan
+	}
 	printRemovalWarnings(f, r)
 	if err := awaitRemoval(f, c, r); err != nil {
 		return fmt.Errorf("%s was removed: %w", table.Safe(r.Node), err)
