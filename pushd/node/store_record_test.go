@@ -58,16 +58,18 @@ func (f *storeFleet) use(node string, force bool) error {
 	return err
 }
 
-// reads connects a new client of the user, which must get a gap if one is wanted, and then the messages.
+// reads connects a new client of the user, which must get a gap from the store if one is wanted, and then the messages.
+// Only the store's gaps have a position. The others are for live messages, which a stalled node may have missed.
 func (f *storeFleet) reads(n *testnode.Node, gap bool, messages ...string) {
 	f.t.Helper()
-	c, gaps := read(f.t, n, "user=u&resume=1", 0), 0
+	c := read(f.t, n, "user=u&resume=1", 0)
+	var gaps []string
 	defer c.conn.Close()
 	for len(messages) > 0 {
 		c.next("")
 		switch frame := c.body.Text(); {
-		case strings.Contains(frame, `"type":"gap"`):
-			gaps++
+		case strings.Contains(frame, `"type":"gap"`) && strings.Contains(frame, `"pos"`):
+			gaps = append(gaps, frame)
 		case !strings.Contains(frame, `"data"`):
 		case strings.Contains(frame, `"`+messages[0]+`"`):
 			messages = messages[1:]
@@ -75,8 +77,8 @@ func (f *storeFleet) reads(n *testnode.Node, gap bool, messages ...string) {
 			f.t.Fatalf("got %s, want %s", frame, messages[0])
 		}
 	}
-	if gap != (gaps > 0) {
-		f.t.Errorf("%s gives %d gaps, want a gap: %t", n.Name(), gaps, gap)
+	if gap != (len(gaps) > 0) {
+		f.t.Errorf("%s gives the gaps %s, want a gap: %t", n.Name(), gaps, gap)
 	}
 }
 
