@@ -2,10 +2,12 @@ package node
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/control/drain"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/members"
@@ -87,29 +89,26 @@ func (n *Node) backlog() (messages int64) {
 	return messages
 }
 
-// drainLoops says goodbye everywhere and waits until nobody is left.
+// drainLoops asks all clients to leave, and waits for as long as the stop can afford.
 func (n *Node) drainLoops(ctx context.Context, window time.Duration) {
+	n.onEachLoop(ctx, func(t *session.Table) { t.Drain(window) })
+	drain.AwaitClients(ctx, n.shared.Open.Load)
+}
+
+// onEachLoop runs f on all loops at the same time, because each may be in a long turn. It waits until ctx is done at most.
+func (n *Node) onEachLoop(ctx context.Context, f func(*session.Table)) {
+	var running sync.WaitGroup
 	for _, w := range n.workers.All {
-		if err := w.Loop.Do(ctx, func() { w.Table.Drain(window) }); err != nil {
-			n.log.Warn("cannot drain an event loop", "loop", w.Loop.Index, "err", err)
-		}
+		running.Go(func() { _ = w.Loop.Do(ctx, func() { f(w.Table) }) })
 	}
-	tick := time.NewTicker(20 * time.Millisecond)
-	defer tick.Stop()
-	for n.shared.Open.Load() > 0 {
-		select {
-		case <-ctx.Done():
-			return
-		case <-tick.C:
-		}
-	}
+	running.Wait()
 }
 
 // endLoops closes what is left and waits for the loops to end. Sockets that
 // took nothing before now are cut off.
 func (n *Node) endLoops() {
+	n.onEachLoop(context.Background(), func(t *session.Table) { t.CloseAll(push.CloseDrain) })
 	for _, w := range n.workers.All {
-		_ = w.Loop.Do(context.Background(), func() { w.Table.CloseAll(push.CloseDrain) })
 		w.Loop.Stop()
 	}
 	if n.state.Load() == stateNew {
