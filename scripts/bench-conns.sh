@@ -23,8 +23,8 @@ if [ "$conns" -gt "$room" ]; then
 	[ "$loops" -lt "$(nproc)" ] && loops=$(nproc)
 fi
 
-# About 5.5 KB per connection on each side, nearly all of it in the kernel.
-need=$((conns / 1000 * 11 / 1000))
+# About 4.2 KB per socket, nearly all of it in the kernel, and 2 GB that stay free.
+need=$((conns / 1000 * 9 / 1000 + 2))
 free=$(awk '/MemAvailable/ { print int($2 / 1024 / 1024) }' /proc/meminfo)
 if [ "$free" -lt "$need" ]; then
 	echo "bench: $conns connections need about $need GB, $free GB are free; use fewer connections" >&2
@@ -90,4 +90,9 @@ if [ -n "$beside" ]; then
 	echo "clients that were already connected:"
 	cat "$dir/beside"
 fi
+began=$(date +%s)
+kill "$node"
+wait "$node" || { echo "bench: the node did not stop cleanly" >&2 && failed=1; }
+node=
+echo "the node stopped in $(($(date +%s) - began)) s"
 exit "$failed"
