@@ -23,6 +23,9 @@ type Fleet interface {
 	Publish(from routing.Publisher, messages []routing.Message) int
 	// NameOf returns the value for routing.Message.To.
 	NameOf(group bool, name []byte) partition.Name
+	// SharedUsers returns the partitions, by partition.OfUser, of the users who may share a connection with another
+	// user. It is nil if any user may. A set never changes.
+	SharedUsers() *partition.Set
 	// Idle reports whether all these messages have an outcome.
 	Idle() bool
 	// Announce is described at conn.Others.

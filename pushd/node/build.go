@@ -48,6 +48,7 @@ func (n *Node) build() error {
 	if n.fleet != nil {
 		users.Epoch = n.epoch
 		users.Known = n.fleet.Known
+		users.Share = n.fleet.Share
 	}
 	n.buildPusher(&users)
 	rt, err := router.New(users)

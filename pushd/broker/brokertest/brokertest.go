@@ -218,9 +218,13 @@ func New(t testing.TB, set ...string) *Rig {
 
 // Fleet implements broker.Fleet. It takes as many messages as it has room for.
 type Fleet struct {
-	Room int
-	Got  []routing.Message
+	Room   int
+	Got    []routing.Message
+	Shared *partition.Set
 }
+
+// SharedUsers implements broker.Fleet.
+func (f *Fleet) SharedUsers() *partition.Set { return f.Shared }
 
 func (*Fleet) Any() bool { return true }
 

@@ -62,8 +62,9 @@ type Fleet struct {
 	peers  atomic.Pointer[map[string]*peer]
 	homes  atomic.Pointer[func(partition.Name) string]
 	pins   atomic.Pointer[partition.Pins]
-	linked atomic.Bool // there are peers
-	soon   atomic.Bool // timer is set for an early tick
+	shared atomic.Pointer[partition.Set] // see routing.Node.Shared
+	linked atomic.Bool                   // there are peers
+	soon   atomic.Bool                   // timer is set for an early tick
 
 	changing sync.Mutex // held for a change of peers
 	changes  changes
@@ -121,6 +122,10 @@ func (f *Fleet) step(fn func()) {
 	fn()
 	f.core.Flush()
 	f.busy.Store(!f.core.Idle())
+	shared := f.core.Shared()
+	if shared != f.shared.Load() {
+		f.shared.Store(shared)
+	}
 }
 
 // do is locked for a caller that holds no publisher slot.

@@ -15,6 +15,9 @@ type changes struct {
 	mu    sync.Mutex
 	list  []change
 	turns []userTurn
+
+	shares []sharedUsers
+	shared partition.Set // of all calls of Share
 }
 
 type change struct {
@@ -74,9 +77,12 @@ func (f *Fleet) Known(group bool, name []byte, known bool) {
 
 func (f *Fleet) applyChanges() {
 	f.changes.mu.Lock()
-	list, turns := f.changes.list, f.changes.turns
-	f.changes.list, f.changes.turns = nil, nil
+	list, turns, shares := f.changes.list, f.changes.turns, f.changes.shares
+	f.changes.list, f.changes.turns, f.changes.shares = nil, nil, nil
 	f.changes.mu.Unlock()
+	for _, c := range shares {
+		f.applyShare(c)
+	}
 	for _, t := range turns {
 		f.core.SetOnline(t.user, t.online)
 	}
@@ -145,8 +151,12 @@ func (f *Fleet) Announce(users, groups []string, done func(confirmed bool)) (wai
 		return false
 	}
 	names := f.namesOf(users, groups)
+	shared := f.anyShared(users)
 	await := func() bool {
 		f.core.Flush() // this node confirms its own subscriptions at once
+		if shared {
+			return f.awaitWithSharing(names, done)
+		}
 		return f.core.Await(names, done)
 	}
 	if f.mu.TryLock() {

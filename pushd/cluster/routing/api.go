@@ -38,6 +38,16 @@ func (n *Node) Await(names []partition.Name, done func(confirmed bool)) (waits b
 	return n.gateway.await(names, done)
 }
 
+// Share says that users of some common partitions may share a connection to this node with another user.
+func (n *Node) Share(ids []partition.ID) { n.sharing.share(ids) }
+
+// AwaitShared is like Await. It waits until all entry nodes keep the order of the messages to these partitions.
+func (n *Node) AwaitShared(done func(confirmed bool)) (waits bool) { return n.sharing.await(done) }
+
+// Shared returns the partitions that any gateway has passed to Share, or nil if they are not known. The set never
+// changes; a later call returns another one.
+func (n *Node) Shared() *partition.Set { return n.sharing.partitions() }
+
 // CheckOwner sends a member the record that a login waits for, and reports whether the member has confirmed that of
 // the previous call. The record has no names, because a new name would widen the gaps of its partition.
 // A member that is down passes.

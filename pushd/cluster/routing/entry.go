@@ -46,6 +46,7 @@ type publication struct {
 	at      time.Duration
 	first   uint64 // number
 	open    int    // messages without an outcome
+	toUser  bool   // it is a single message to a user
 	element *list.Element
 }
 
@@ -87,6 +88,7 @@ func (en *entry) publish(from Publisher, messages []Message) (taken int) {
 
 func (en *entry) accept(from Publisher, messages []Message, size int) {
 	p := &publication{Publisher: from, at: en.host.Now(), first: messages[0].number, open: len(messages)}
+	p.toUser = len(messages) == 1 && messages[0].To.IsUser()
 	p.element = en.publications.PushBack(p)
 	en.unanswered[from.Receipt] += size
 	en.buffered += size
@@ -99,6 +101,20 @@ func (en *entry) idle() bool { return en.buffered == 0 }
 
 // floor returns a number below which all messages have an outcome. The node must not be idle.
 func (en *entry) floor() uint64 { return en.publications.Front().Value.(*publication).first }
+
+// awaitsUserMessage reports whether a single message to a user, with at most the given number, has no outcome yet.
+func (en *entry) awaitsUserMessage(number uint64) bool {
+	for e := en.publications.Front(); e != nil; e = e.Next() {
+		p := e.Value.(*publication)
+		if p.first > number {
+			return false
+		}
+		if p.toUser {
+			return true
+		}
+	}
+	return false
+}
 
 // mustHold reports whether a message could overtake an earlier one if it were sent now.
 func (en *entry) mustHold(m *Message) bool {

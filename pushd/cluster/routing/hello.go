@@ -12,6 +12,8 @@ type greeting struct {
 	unmet      bool          // it may still rely on the subscriptions of this node's previous process
 	upgradedAt time.Duration // when its successor process responded
 
+	announcesSharing bool // it runs release 0.5.0 or later; see sharing
+
 	firstHello, helloSent, helloReceived uint64 // serials
 }
 
@@ -22,6 +24,9 @@ type hello struct {
 	current     bool   // false for release 0.3.0, which sends neither its epoch nor outage.downAt
 	epoch       string
 	outnumbered bool // see peer
+
+	announcesSharing bool
+	shared           []byte // a partition.Set
 }
 
 func readHello(r *reader, now time.Duration) hello {
@@ -31,6 +36,10 @@ func readHello(r *reader, now time.Duration) hello {
 	h.outage.downAt = h.outage.failedAt
 	if h.current {
 		h.epoch, h.outage.downAt, h.outnumbered = r.Text(), r.time(now), r.Bool()
+	}
+	h.announcesSharing = r.More()
+	if h.announcesSharing {
+		h.shared = r.Bytes()
 	}
 	return h
 }
@@ -47,6 +56,7 @@ func (n *Node) greet(p *peer) {
 	w.text(n.self.Epoch)
 	w.time(p.outage.downAt, now)
 	w.bool(p.outnumbered)
+	w.bytes(n.sharing.ownBytes())
 	n.send(p, w, true)
 	n.statuses.greet(p)
 	p.outage, p.outnumbered = outage{}, false
@@ -74,6 +84,8 @@ func (n *Node) onHello(from *peer, r *reader) {
 		from.requeueMarkers()
 	}
 	from.current, from.previous = h.current, !h.current
+	from.announcesSharing = h.announcesSharing
+	n.sharing.merge(h.shared)
 	n.losses.markOutdated(from, h.outage)
 	from.outdated = outage{}
 	n.owner.forgetGateway(from)

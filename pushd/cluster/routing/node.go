@@ -78,6 +78,7 @@ const TickEvery = view.TickEvery
 // Calls go one way: a part calls only the parts that are listed after it here, and never the Node. If its work
 // concerns an earlier part, it returns a result, and the Node acts on that. docs/architecture.md has a picture.
 type Node struct {
+	sharing   sharing
 	entry     entry
 	owner     owner
 	backups   backups
@@ -101,6 +102,7 @@ func New(name, epoch string, seed uint64, v *view.View, host Host) *Node {
 	serial := seed & (1<<27 - 1)
 	ps := &peers{host: host, view: v, origin: seed >> 8, serial: serial, firstSerial: serial, byName: map[string]*peer{}}
 	n := &Node{peers: ps}
+	n.sharing = sharing{peers: ps, entry: &n.entry, requests: &n.requests, statuses: &n.statuses, all: &partition.Set{}}
 	n.entry = entry{peers: ps, isolation: &n.isolation, losses: &n.losses, gateway: &n.gateway, requests: &n.requests, ids: &n.ids,
 		routes: &n.routes, statuses: &n.statuses, previous: &n.previous, unanswered: map[uint32]int{}}
 	n.owner = owner{peers: ps, losses: &n.losses, gateway: &n.gateway, requests: &n.requests, ids: &n.ids,
@@ -122,6 +124,7 @@ func New(name, epoch string, seed uint64, v *view.View, host Host) *Node {
 	n.previous = previousRelease{peers: ps, abandonedAt: map[partition.ID]time.Duration{}}
 	n.self = n.addPeer(Member{Name: name, Epoch: epoch}, &view.Member{})
 	n.self.current, n.self.owning, n.self.owned = true, true, partition.Count
+	n.self.announcesSharing = true
 	n.membersChanged()
 	return n
 }
@@ -144,6 +147,7 @@ func (n *Node) Flush() {
 	for {
 		n.entry.release()
 		n.gateway.sendSubscriptions()
+		n.sharing.advance()
 		if len(n.loopback) == 0 {
 			return
 		}

@@ -46,6 +46,7 @@ func (n *Node) expireWaits(now, silence time.Duration) {
 		n.failRequests(func(q *request) bool { return expired.has(q.to.slot) })
 	}
 	n.expireMoves(now, silence)
+	n.sharing.tick(now, silence)
 	n.gateway.expire(now, silence)
 	for _, p := range n.entry.stalledOwners(now, silence) {
 		n.failRequests(func(q *request) bool { return q.to == p && q.flight != nil })

@@ -13,6 +13,28 @@ import (
 //
 // Only the loop that owns h may call it, as Logout and Drop.
 func (r *Router) Login(user string, h push.Handle, head Link, resume *replay.Resume) (Link, error) {
+	if head != 0 && resume == nil {
+		return r.LoginFurther(user, h, head)
+	}
+	return r.login(user, h, head, resume, nil)
+}
+
+// LoginFurther is Login for a connection that has had another user, who may have logged out. Messages are routed
+// to the new session only once Config.Share is done.
+func (r *Router) LoginFurther(user string, h push.Handle, head Link) (Link, error) {
+	if r.share == nil {
+		return r.login(user, h, head, nil, nil)
+	}
+	var release func()
+	head, err := r.login(user, h, head, nil, func(s *shard, u uint32) { release = s.suspend(u, h) })
+	if release != nil {
+		r.share(r.Users(h, head), release)
+	}
+	return head, err
+}
+
+// login calls added, unless it is nil, for a new session while its shard is still locked.
+func (r *Router) login(user string, h push.Handle, head Link, resume *replay.Resume, added func(s *shard, u uint32)) (Link, error) {
 	if user == "" || len(user) > push.UserIDMax {
 		return head, ErrName
 	}
@@ -39,7 +61,12 @@ func (r *Router) Login(user string, h push.Handle, head Link, resume *replay.Res
 	case r.Orders.Barred(user): // looked at under the lock: who bars a user sees either this or the connection
 		return head, ErrBarred
 	}
-	return s.login(tag, u, name, h, head, resume)
+	head, err := s.login(tag, u, name, h, head, resume)
+	if err == nil && added != nil {
+		_, u = s.find(tag, name)
+		added(s, u)
+	}
+	return head, err
 }
 
 func (s *shard) login(tag, u uint32, name []byte, h push.Handle, head Link, resume *replay.Resume) (Link, error) {
@@ -88,6 +115,9 @@ func (r *Router) Logout(user string, h push.Handle, head Link) (newHead Link, ok
 		r.relink(last, h, after)
 	}
 	r.end(found)
+	if r.share != nil { // the next user's messages must not come after later ones of this user
+		r.share([]string{user}, nil)
+	}
 	return head, true
 }
 

@@ -49,6 +49,9 @@ type Config struct {
 	// Known is told when a user or group enters the table and when it leaves; it may be nil. A user
 	// stays for as long as they have a connection or a replay ring. It must not wait, nor call the router.
 	Known func(group bool, name []byte, known bool)
+	// Share is told of users who are or were logged in on a connection with another user; it may be nil. If done is
+	// not nil, it must be called once the other nodes keep the order of these users' messages. Share must not wait.
+	Share func(users []string, done func())
 	// Turn is told when a user gets its first connection or a group its first member,
 	// and when the last one is gone; the same holds for it.
 	Turn func(group bool, name []byte, there bool)
@@ -74,6 +77,7 @@ type Router struct {
 	knobs   Knobs
 	clock   func() uint32
 	known   func(group bool, name []byte, known bool)
+	share   func(users []string, done func())
 	turn    func(group bool, name []byte, there bool)
 	epoch   string
 	seed    maphash.Seed // per router, so that nobody can aim names at one slot
@@ -100,7 +104,7 @@ func New(c Config) (*Router, error) {
 	if c.UsersMax <= 0 {
 		c.UsersMax = 4 << 20
 	}
-	r := &Router{epoch: c.Epoch, knobs: c.Knobs, clock: c.Clock, known: c.Known, turn: c.Turn, seed: maphash.MakeSeed()}
+	r := &Router{epoch: c.Epoch, knobs: c.Knobs, clock: c.Clock, known: c.Known, share: c.Share, turn: c.Turn, seed: maphash.MakeSeed()}
 	r.Groups.init(max(1, c.Loops), c.Knobs.GroupsMax)
 	r.Groups.known, r.Groups.turn = c.Known, c.Turn
 	r.Activity = replay.NewActivity(r.loops, c.Clock, c.Knobs.ReplayTTL, c.Epoch != "")
@@ -187,6 +191,9 @@ func (r *Router) Route(user []byte, msg slab.Ref, mark uint64, dst []push.Handle
 		pos, held = b.Append(msg, mark)
 	}
 	dst = s.handles(u, dst)
+	if len(s.suspended) > 0 {
+		dst = s.withoutSuspended(u, dst, n)
+	}
 	s.mu.Unlock()
 	if held {
 		r.evict()

@@ -25,6 +25,8 @@ type shard struct {
 	blkFree  slab.FreeList
 	sessions uint32 // user-session pairs
 	buffers  *replay.Shard
+
+	suspended map[suspended]int // how often
 }
 
 // user is a record of 36 bytes. Its first session lies in it; most users have

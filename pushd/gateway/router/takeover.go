@@ -15,6 +15,9 @@ import (
 // Resume is Login for a connection of a predecessor, who has let it in: the only
 // error is ErrFull.
 func (r *Router) Resume(user string, h push.Handle, head Link) (Link, error) {
+	if head != 0 && r.share != nil {
+		r.share([]string{user, r.First(h, head)}, nil)
+	}
 	name := []byte(user)
 	s, tag := r.lookup(name)
 	s.mu.Lock()

@@ -59,7 +59,8 @@ func (s *Logins) closeEnded(slot uint32) {
 }
 
 func (s *Logins) addUser(slot uint32, c *conn.Conn, user, info string) error {
-	if err := s.members.login(slot, c, user, info, nil); err != nil {
+	noLogout := c.Queue.Dialect // a dialect has no such command
+	if err := s.members.login(slot, c, user, info, noLogout, nil); err != nil {
 		return err
 	}
 	users := []string{user}

@@ -50,7 +50,7 @@ func (m *Set) SetVerifier(verify SubscriptionVerifier) { m.verify = verify }
 // order, a concurrent ban either is seen here or finds the connection.
 func (m *Set) LoginAll(slot uint32, c *conn.Conn, users []string, resume *replay.Resume) error {
 	for _, user := range users {
-		if err := m.login(slot, c, user, "", resume); err != nil {
+		if err := m.login(slot, c, user, "", true, resume); err != nil {
 			return err
 		}
 	}
@@ -61,11 +61,12 @@ func (m *Set) LoginAll(slot uint32, c *conn.Conn, users []string, resume *replay
 }
 
 // login makes a user reachable over the connection. info is for the presence groups that it is in already.
-func (m *Set) login(slot uint32, c *conn.Conn, user, info string, resume *replay.Resume) error {
+// noLogout says that no user has logged out of the connection.
+func (m *Set) login(slot uint32, c *conn.Conn, user, info string, noLogout bool, resume *replay.Resume) error {
 	if err := m.node.CheckProtected(c, protocol.UseLogin, user); err != nil {
 		return err
 	}
-	head, err := m.node.Router.Login(user, m.conns.Handle(slot), c.Users, resume)
+	head, err := m.route(slot, c, user, noLogout, resume)
 	if errors.Is(err, router.ErrSessions) && m.node.Doubt != nil {
 		for _, h := range m.node.Router.Sessions(user) {
 			m.node.Doubt(h)
@@ -87,6 +88,13 @@ func (m *Set) login(slot uint32, c *conn.Conn, user, info string, resume *replay
 		}
 	}
 	return nil
+}
+
+func (m *Set) route(slot uint32, c *conn.Conn, user string, noLogout bool, resume *replay.Resume) (router.Link, error) {
+	if noLogout {
+		return m.node.Router.Login(user, m.conns.Handle(slot), c.Users, resume)
+	}
+	return m.node.Router.LoginFurther(user, m.conns.Handle(slot), c.Users)
 }
 
 // BindAll joins groups; origin gives the reason for each by its index. All failures make one

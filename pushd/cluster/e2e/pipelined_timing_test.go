@@ -1,0 +1,72 @@
+package e2e
+
+import (
+	"bufio"
+	"bytes"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
+)
+
+// BenchmarkPipelined measures the time for 1,000 pipelined requests to different users on three nodes. The other
+// nodes are 1 ms away from the publisher's node. Fleets of this build alternate with fleets of two releases.
+func BenchmarkPipelined(b *testing.B) {
+	programs := [][2]string{
+		{"current", testlan.Program("pushd")},
+		{"0.3.0", filepath.Join(testrelease.Programs(b, testrelease.V030), "pushd")},
+		{"0.4.0", filepath.Join(testrelease.Programs(b, testrelease.V040), "pushd")},
+	}
+	for _, p := range slices.Concat(programs, programs[:2]) {
+		b.Run(p[0], func(b *testing.B) {
+			const users, rounds = 1000, 5
+			f := startFleetOn(b, 3, func(n *node) { n.program = p[1] }, "--knob", "publish.wait=30s")
+			newHerd(b, f, users).come(b)
+			f.lan.Distant("n2", "n3")(2 * time.Millisecond)
+			<-time.After(4 * time.Second) // until the owners rely on the subscriptions
+			var took []float64
+			for range rounds {
+				took = append(took, f.nodes[0].pipeline(users).Seconds()*1e3)
+			}
+			slices.Sort(took)
+			b.ReportMetric(took[0], "min-ms")
+			b.ReportMetric(took[rounds/2], "median-ms")
+			b.ReportMetric(took[rounds-1], "max-ms")
+			b.ReportMetric(0, "ns/op")
+		})
+	}
+}
+
+// pipeline sends a request for each user on one connection, and returns the time until the last response.
+func (n *node) pipeline(users int) time.Duration {
+	var requests []byte
+	for i := range users {
+		body := fmt.Sprintf(`{"user":%q,"data":"%198d"}`, userName(i), i)
+		requests = fmt.Appendf(requests, "POST /v1/send HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s", len(body), body)
+	}
+	c, err := net.Dial("unix", n.socket)
+	if err != nil {
+		n.t.Fatal(err)
+	}
+	defer c.Close()
+	began, responses := time.Now(), bufio.NewReader(c)
+	go c.Write(requests) // ends with the connection
+	for range users {
+		response, err := http.ReadResponse(responses, nil)
+		if err != nil {
+			n.t.Fatal(err)
+		}
+		body, err := io.ReadAll(response.Body)
+		if !bytes.Contains(body, []byte(`"delivered":1`)) {
+			n.t.Fatalf("got %s, %v", body, err)
+		}
+	}
+	return time.Since(began)
+}
