@@ -1,78 +1,131 @@
 package node
 
 import (
-	"context"
-	"path/filepath"
-	"slices"
+	"log/slog"
 
-	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/internal/health"
+	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/api"
-	"github.com/pushfleet/pushfleet/pushd/api/httpconn"
-	"github.com/pushfleet/pushfleet/pushd/api/private"
+	"github.com/pushfleet/pushfleet/pushd/api/access"
 	"github.com/pushfleet/pushfleet/pushd/broker"
+	"github.com/pushfleet/pushfleet/pushd/broker/events"
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
-	"github.com/pushfleet/pushfleet/pushd/control/tune"
+	"github.com/pushfleet/pushfleet/pushd/control/credentials"
+	"github.com/pushfleet/pushfleet/pushd/control/lifecycle"
+	"github.com/pushfleet/pushfleet/pushd/control/listeners"
+	"github.com/pushfleet/pushfleet/pushd/control/loops"
+	"github.com/pushfleet/pushfleet/pushd/control/storage/backups"
+	"github.com/pushfleet/pushfleet/pushd/control/webhooks"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tickets"
+	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
+	"github.com/pushfleet/pushfleet/pushd/meter/history"
 	"github.com/pushfleet/pushfleet/pushd/meter/overload"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 	"github.com/pushfleet/pushfleet/pushd/meter/trace"
 	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
 	"github.com/pushfleet/pushfleet/pushd/observe/conns"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
-	"github.com/pushfleet/pushfleet/pushd/observe/recorder"
+	"github.com/pushfleet/pushfleet/pushd/observe/journal"
+	"github.com/pushfleet/pushfleet/pushd/upgrade"
 )
 
-func (n *Node) build() error {
+// New prepares a node, and opens nothing but memory. cfg must have been checked.
+func New(cfg config.Config, log *slog.Logger) (*Node, error) { return newNode(cfg, log, nil) }
+
+func newNode(cfg config.Config, log *slog.Logger, h *upgrade.Predecessor) (*Node, error) {
+	n := &Node{cfg: cfg, log: log, epoch: push.NewEpoch(), heir: h, life: lifecycle.New(h != nil), stop: make(chan struct{}),
+		successor: newSuccessor(), journal: journal.New(cfg.NodeName, log), restore: backups.Restore{StateDir: cfg.StateDir}}
+	if h != nil {
+		n.epoch, n.started = h.Epoch, h.Started
+	}
+	n.restarter = lifecycle.NewRestarter(n.life, n.journal.Note)
+	n.listeners = listeners.New(&n.cfg)
+	size, connsMax, err := loops.Fit(cfg.Loops, cfg.UnshareFiles)
+	if err != nil {
+		return nil, err
+	}
+	n.knobs, err = startKnobs(&n.cfg, connsMax)
+	if err != nil {
+		return nil, err
+	}
+	size.Knobs, size.Log = n.knobs.reactor, log
+	n.loops = &loops.Pool{Config: size}
+	if cfg.API.On() || cfg.API.OnClientPort {
+		n.bearers = access.NewBook(cfg.TokensPath(), log)
+	}
+	n.tlsFiles, err = credentials.OpenTLSFiles(&n.cfg, log)
+	if err != nil {
+		return nil, err
+	}
+	for _, step := range []func() error{n.buildMember, n.openItems, n.buildKeepers} {
+		if err := step(); err != nil {
+			return nil, err
+		}
+	}
+	// The knob values that the node last held are now in force.
+	n.buildSettings()
+	n.knobs.changed = knob.NewChanged(n.knobs.registry)
+	if err := n.buildGateway(); err != nil {
+		return n, err
+	}
+	n.figures = figures.New(figures.Config{Node: n.sample, Check: new(health.Monitor).Check})
+	n.buildBroker()
+	n.buildRequests()
+	n.shared.Dialect = n.pusher.attach(cfg.NodeName, n.api, n.publish, n.shared.Router)
+	n.buildStore()
+	n.buildEraser()
+	n.buildDispatch()
+	n.buildMonitoring()
+	n.buildAPI()
+	n.useItems()
+	return n, nil
+}
+
+// buildGateway creates what the loops share.
+func (n *Node) buildGateway() error {
 	clock := reactor.NewClock()
 	if n.heir != nil {
 		clock = reactor.ResumeClock(reactor.Reading{Now: n.heir.Clock[0], Mono: n.heir.Clock[1]})
+		n.listeners.Adopt(n.heir.Listeners)
 	}
-	msgs, err := slab.NewMessages(messageSpace, n.knobs.messages.Get)
+	messages, err := slab.NewMessages(messageSpace, n.knobs.messages.Get)
 	if err != nil {
 		return err
 	}
-	if err := n.buildEvents(); err != nil {
-		return err
-	}
-	users := router.Config{Turn: n.reportPresence, Loops: n.loops, Messages: msgs, Knobs: n.knobs.router, Presence: n.cfg.Presence,
-		UsersMax: 8 << 20, Nanos: clock.Now, Clock: func() uint32 { return reactor.MS(clock.Now()) }}
-	if n.fleet != nil {
-		users.Epoch = n.epoch
-		users.Known = n.fleet.Known
-		users.Share = n.fleet.Share
-	}
-	n.buildPusher(&users)
-	rt, err := router.New(users)
+	routes, err := n.buildRouter(clock, messages)
 	if err != nil {
 		return err
 	}
-	n.tokens, err = n.cfg.Verifier(n.config.ReloadKeys, n.log)
+	n.tokens, err = n.cfg.Verifier(n.items.ReloadKeys, n.log)
 	if err != nil {
 		return err
 	}
-	past, err := n.newHistory(clock)
+	past, err := history.New(history.Config{Clock: clock.Now, Flush: n.loops.FlushHistory})
 	if err != nil {
 		return err
 	}
+	size := n.knobs.history
+	n.knobs.registry.OnChange(size.Name(), func(knob.State) { past.Resize(size.Get()) })
+	past.Resize(size.Get())
 	n.shared = &conn.Shared{
 		Epoch:        n.epoch,
 		Clock:        clock,
-		Router:       rt,
-		Messages:     msgs,
+		Router:       routes,
+		Messages:     messages,
 		Receipts:     receipt.NewTable(receipt.OpenMax),
 		Closed:       stats.NewClosed(int(n.knobs.closed.Get())),
 		Tracer:       trace.New(),
 		History:      past,
 		Traffic:      traffic.New(),
+		Tap:          newTap(version(n.cfg.NodeName), n.knobs.tap, clock, n.loops.Size, n.log),
 		ProxyTrusted: n.cfg.ProxyTrusted,
 		AllowOrigins: n.cfg.CORSOrigins,
 		TokenCookie:  n.cfg.JWT.Cookie,
@@ -80,80 +133,87 @@ func (n *Node) build() error {
 		Knobs:        n.knobs.session,
 		QueueKnobs:   n.knobs.queue,
 		RouterKnobs:  n.knobs.router,
-		Doubt: func(h push.Handle) {
-			w := n.workers.All[h.Loop()]
-			w.Call(func() { w.Table.Doubt(h) })
-		},
-		Apps:      n.knobs.queue.Apps,
-		Uplink:    n.events.Uplink(),
-		HasUplink: n.events.Any,
+		Doubt:        n.loops.Doubt,
+		Apps:         n.knobs.queue.Apps,
+		Uplink:       n.events.Uplink(),
+		HasUplink:    n.events.Any,
 	}
-	if n.fleet != nil {
-		n.shared.Others = n.fleet
-		n.shared.DedupWindow = n.knobs.publish.DedupWindow.Get
-	}
+	n.loops.Shared = n.shared
 	switch {
 	case n.tokens != nil:
-		n.shared.Verifier = n.private.checks.Verifier(n.tokens)
+		n.shared.Verifier = n.grants.Verifier(n.tokens)
 	case n.cfg.Auth == config.AuthCert:
-		n.shared.Verifier = n.private.checks.Verifier(auth.Certificates{})
+		n.shared.Verifier = n.grants.Verifier(auth.Certificates{})
 	case n.cfg.Auth == config.AuthPusher:
-		n.shared.Verifier = n.private.checks.Verifier(auth.Nobody{})
+		n.shared.Verifier = n.grants.Verifier(auth.Nobody{})
 	}
-	n.private.Servers = private.New(n.shared.Traffic, n.log)
-	n.private.OnHandshake = n.countAPIHandshake
-	n.private.OnSlow = n.countSlowPublish
-	n.private.Uploads = httpconn.NewUploads(max(n.shared.Messages.Max()/8, 4<<20))
-	n.tap = n.newTap()
-	n.shared.Tap = n.tap
-	n.listen = listeners(&n.cfg)
-	n.tickets = tickets.New(n.ticketSalt)
-	if slices.ContainsFunc(n.listen, func(l *reactor.Listener) bool { return l.TLS }) {
-		n.shared.TLS, err = n.newTLSServer()
-		if err != nil {
-			return err
-		}
+	n.tickets = tickets.New(func() []byte { return n.member.DeriveKey("session tickets") })
+	if n.listeners.HasTLS() {
+		c := tlsconn.ServerConfig{Knobs: n.knobs.tls, TicketKeys: n.tickets.Keys, Log: n.log}
+		n.shared.TLS, err = credentials.NewClientServer(c, n.cfg.TLS.TicketSecret, n.items)
 	}
-	for _, l := range n.listen {
-		n.asked[l] = l.Addr.String()
+	return err
+}
+
+// buildRouter creates the routing table, and the webhooks to which it reports presence.
+func (n *Node) buildRouter(clock *reactor.Clock, messages *slab.Messages) (*router.Router, error) {
+	setOnline := func(name string, online bool) bool { return n.fleet != nil && n.fleet.SetOnline(name, online) }
+	feeds := events.Config{Node: n.cfg.NodeName, Epoch: n.epoch, Knobs: n.knobs.events, Log: n.log}
+	presence := &webhooks.Presence{}
+	if n.cfg.Events.Fleet {
+		feeds.Fleet = setOnline
+		n.pusher.users = presence
 	}
-	if n.heir != nil {
-		n.addresses(n.heir)
+	n.events = events.NewFeeds(feeds)
+	presence.Feeds = n.events
+	var err error
+	n.webhooks, err = webhooks.Open(&n.cfg, n.events)
+	if err != nil {
+		return nil, err
 	}
-	parts := broker.Config{Loops: n, Router: rt, Messages: msgs, Receipts: n.shared.Receipts,
-		Sessions: conns.Brief{Conns: &n.conns}, Knobs: n.knobs.publish, Clock: clock.Now, Tap: n.tap, History: past, Apps: n.shared.Apps, TestArrived: n.testArrived}
+	c := router.Config{Turn: presence.Turn, Loops: n.loops.Size, Messages: messages, Knobs: n.knobs.router, Presence: n.cfg.Presence,
+		UsersMax: 8 << 20, Nanos: clock.Now, Clock: func() uint32 { return reactor.MS(clock.Now()) }}
 	if n.fleet != nil {
-		parts.Fleet = n.fleet
+		c.Epoch = n.epoch
+		c.Known = n.fleet.Known
+		c.Share = n.fleet.Share
 	}
-	parts.Transit = transit.New(n.cfg.NodeName, n.epoch, clock.Now)
-	n.conns.Delay, n.conns.Unreachable = parts.Transit.Delay, n.unreachable
-	parts.CPU = &overload.CPU{Limit: conns.UsableCores, Spent: overload.ProcessTime}
-	n.publish = broker.New(parts)
+	n.pusher.buildWebhooks(n.knobs.events, setOnline, n.log)
+	if !n.cfg.Shadow { // which lets nothing out
+		n.pusher.watch(&c)
+	}
+	presence.Router, err = router.New(c)
+	return presence.Router, err
+}
+
+// buildBroker creates the broker, and connects it to the fleet.
+func (n *Node) buildBroker() {
+	s := n.shared
+	c := broker.Config{Loops: n.loops, Router: s.Router, Messages: s.Messages, Receipts: s.Receipts,
+		Sessions: conns.Brief{Conns: &n.conns}, Knobs: n.knobs.publish, Clock: s.Clock.Now, Tap: s.Tap, History: s.History, Apps: s.Apps,
+		Transit: transit.New(n.cfg.NodeName, n.epoch, s.Clock.Now),
+		CPU:     &overload.CPU{Limit: conns.UsableCores, Spent: overload.ProcessTime},
+		TestArrived: func(user, text string, seq uint64) {
+			n.checker.Arrived(text)
+			if seq != 0 { // a stored test message must not become a backlog
+				n.inbox.Ack(user, seq)
+			}
+		}}
+	if n.fleet != nil {
+		c.Fleet = n.fleet
+	}
+	n.publish = broker.New(c)
+	n.loops.Publisher = n.publish
 	n.api = api.New(n.publish)
-	n.attachFleet()
-	n.askOthers()
-	n.attachPusher()
-	n.joinInbox()
-	n.eraser = n.newEraser()
-	n.buildDispatch()
-	n.buildDrainer()
-	n.assessor = n.newAssessor()
-	n.checker = n.newChecker()
-	n.buildPublicAPI()
-	n.tuner = tune.New(tune.Config{Knobs: n.knobs.tune, Registry: n.knobs.registry, Backlog: n.backlog, CPU: n.publish.CPU})
-	n.workers.Shared, n.workers.Publisher = n.shared, n.publish
-	n.figures = figures.New(figures.Config{Node: n.tell, Check: new(health.Monitor).Check})
-	n.conns.Node, n.conns.Loops, n.conns.Standstill = n.cfg.NodeName, &n.workers, n.figures.Standstill
-	n.recorder = recorder.New(recorder.Config{
-		Dir: filepath.Join(n.cfg.StateDir, "recorder"), Node: n.cfg.NodeName, Version: build.Version,
-		Knobs: n.knobs.recorder, Registry: n.knobs.registry, Log: n.log,
-		Figures: n.figures, Backlog: n.backlog, Conns: n.shared.Open.Load, Upgraded: n.heir != nil,
-		Show: map[string]func(context.Context) (any, error){
-			"stats.json": func(ctx context.Context) (any, error) { return &n.figures.Now(ctx, true).Stats, nil },
-			"top.json": func(ctx context.Context) (any, error) {
-				return n.conns.Top(ctx, stats.Query{By: stats.ByWait, Window: 10, N: bundleTop})
-			},
-		},
-	})
-	return nil
+	n.api.Node = n.cfg.NodeName
+	if n.fleet == nil {
+		return
+	}
+	s.Others = n.fleet
+	s.DedupWindow = n.knobs.publish.DedupWindow.Get
+	n.fleet.Attach(s.Router, n.publish.NewRelay(), n.publish.Transit)
+	if n.heir == nil { // a successor learns of its peers in Member.Expect, once it has its connections
+		others, _ := n.member.Peers().Others()
+		n.fleet.SetApart(n.member.Apart(others))
+	}
 }

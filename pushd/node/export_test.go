@@ -1,12 +1,20 @@
 package node
 
 import (
+	"context"
+
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 )
 
 // Failures returns what the node reports to the assessment of its users' service.
 func (n *Node) Failures() []pushdapi.Series { return n.shared.Outcomes.Failures() }
+
+// Sample returns the node's current figures.
+func (n *Node) Sample(ctx context.Context) (*figures.Sample, error) {
+	return n.figures.Now(ctx, true), nil
+}
 
 // BuildSuccessor does the first step of an upgrade within this process.
 func (n *Node) BuildSuccessor() error {

@@ -33,7 +33,7 @@ func benchNode(b *testing.B) *Node {
 	if err != nil {
 		b.Fatal(err)
 	}
-	n.slots = 50_001
+	n.loops.Slots = 50_001
 	if err := n.Start(b.Context()); err != nil {
 		b.Fatal(err)
 	}
@@ -42,7 +42,7 @@ func benchNode(b *testing.B) *Node {
 			b.Error(err)
 		}
 	})
-	for _, w := range n.workers.All {
+	for _, w := range n.loops.All {
 		for slot := range uint32(50_000) {
 			if slot%100 == 99 {
 				w.Table.Columns().Queued[slot] = 3

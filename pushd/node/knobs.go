@@ -1,6 +1,7 @@
 package node
 
 import (
+	"os"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
@@ -9,7 +10,9 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/broker/events"
 	"github.com/pushfleet/pushfleet/pushd/broker/jobs"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
+	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/control/tune"
+	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
 	"github.com/pushfleet/pushfleet/pushd/gateway/dispatch"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
@@ -26,7 +29,9 @@ import (
 // knobs are all knobs of a node, declared by the rooms that obey them.
 type knobs struct {
 	registry *knob.Registry
-	started  []knob.State // before the keepers' values applied
+	started  []knob.State      // before the keepers' values applied
+	settings map[string]string // see config.Config.Shared
+	changed  *knob.Changed
 	reactor  reactor.Knobs
 	router   router.Knobs
 	session  conn.Knobs
@@ -52,6 +57,24 @@ type knobs struct {
 // Knobs declares all knobs of a node with their defaults, to check settings
 // without starting one.
 func Knobs() *knob.Registry { return newKnobs(1 << 24).registry }
+
+// startKnobs declares the knobs, and gives them their values from the machine, the environment and cfg.
+func startKnobs(cfg *config.Config, connsMax int64) (knobs, error) {
+	k := newKnobs(connsMax)
+	k.queue.Apps = apps.New(k.registry, cfg.AppNames())
+	if err := tune.FitMemory(k.registry, cfg.MemoryLimit); err != nil {
+		return k, err
+	}
+	if err := tune.SetStart(k.registry, os.Getenv, cfg.LogLevel); err != nil {
+		return k, err
+	}
+	if _, err := k.registry.SetMany(cfg.Knobs, config.KnobSource, ""); err != nil {
+		return k, err
+	}
+	k.started = k.registry.List()
+	k.settings = cfg.Shared(k.registry)
+	return k, nil
+}
 
 func newKnobs(connsMax int64) knobs {
 	r := knob.NewRegistry()

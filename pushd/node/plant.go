@@ -20,26 +20,26 @@ import (
 // with the tag plant hold this file; PUSHD_PLANT names the trouble: lock, gc,
 // handicap, bottleneck.
 
-// plant makes the trouble that the environment names. The first loop brings
+// wrap makes the trouble that the environment names. The first loop brings
 // what is there once for the node.
-func (n *Node) plant(loop int, h reactor.Handler) reactor.Handler {
+func (p *planted) wrap(loop int, h reactor.Handler, stop <-chan struct{}) reactor.Handler {
 	for name := range strings.SplitSeq(os.Getenv("PUSHD_PLANT"), ",") {
 		switch {
 		case name == "lock":
 			if loop == 0 {
-				n.planted.lock = &plantedLock{}
-				go n.planted.lock.keep(n.stop) // ended by Stop
+				p.lock = &plantedLock{}
+				go p.lock.keep(stop) // ended by Stop
 			}
-			h = &lockedHandler{h, n.planted.lock}
+			h = &lockedHandler{h, p.lock}
 		case name == "gc" && loop == 0:
 			for range plantedAllocators {
-				go plantedStorm(n.stop) // ended by Stop
+				go plantedStorm(stop) // ended by Stop
 			}
 		case name == "handicap":
 			if loop == 0 {
-				n.planted.handicap = &plantedHandicap{}
+				p.handicap = &plantedHandicap{}
 			}
-			h = &handicappedHandler{Handler: h, handicap: n.planted.handicap}
+			h = &handicappedHandler{Handler: h, handicap: p.handicap}
 		case name == "bottleneck":
 			h = &bottleneckHandler{Handler: h}
 		case name != "gc" && name != "":

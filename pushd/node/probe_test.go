@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"net"
 	"net/netip"
@@ -13,14 +12,11 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"github.com/pushfleet/pushfleet/internal/daemon"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
-	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/observe/selfprobe"
 )
 
@@ -168,7 +164,7 @@ func TestSelfProbeSeesALoopThatHangs(t *testing.T) {
 	p := startProbed(t, nil)
 	p.serves()
 	busy, release := make(chan struct{}), make(chan struct{})
-	go p.workers.All[1].Do(context.Background(), func() { close(busy); <-release })
+	go p.loops.All[1].Do(context.Background(), func() { close(busy); <-release })
 	<-busy
 	p.fails("loop 1 is busy")
 	close(release)
@@ -198,7 +194,7 @@ func TestSelfProbeSeesThatNobodyAccepts(t *testing.T) {
 	p := prepare(t, nil)
 	p.inherit("clients", "127.0.0.1:0")
 	p.start()
-	for _, w := range p.workers.All {
+	for _, w := range p.loops.All {
 		if err := w.Loop.Do(t.Context(), w.Loop.Refuse); err != nil {
 			t.Fatal(err)
 		}
@@ -278,13 +274,6 @@ func TestPublicInheritedSocketNeedsAuth(t *testing.T) {
 	p.inherit("clients", "0.0.0.0:0")
 	if err := p.Start(t.Context()); err == nil || !strings.Contains(err.Error(), "set --auth jwt") {
 		t.Errorf("start: %v", err)
-	}
-}
-
-func TestAPortForRootIsExplained(t *testing.T) {
-	err := new(Node).explain(&reactor.Listener{}, fmt.Errorf("bind to 0.0.0.0:443: %w", unix.EACCES))
-	if !strings.Contains(err.Error(), "pushd.socket") {
-		t.Error(err)
 	}
 }
 

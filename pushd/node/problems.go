@@ -6,6 +6,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/daemon"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/pushd/control/credentials"
 	"github.com/pushfleet/pushfleet/pushd/control/tune"
 )
 
@@ -13,32 +14,20 @@ import (
 // its metrics. A fault that all nodes share, such as a store outage, leaves the node ready: no other
 // node would serve its clients better.
 func (n *Node) problems() (all []pushdapi.Problem) {
-	if p := n.member.Problem(); p != nil {
-		all = append(all, *p)
-	}
-	if p := n.restoreProblem(); p != nil {
-		all = append(all, *p)
-	}
-	if p := n.configProblem(); p != nil {
-		all = append(all, *p)
-	}
-	if p := n.nameProblem(); p != nil {
-		all = append(all, *p)
-	}
-	if p := n.converge.Problem(); p != nil {
-		all = append(all, *p)
-	}
-	if p := n.eraser.Problem(); p != nil {
-		all = append(all, *p)
-	}
-	if p := n.fileProblem(); p != nil {
-		all = append(all, *p)
-	}
-	if p := n.pusher.problem(); p != nil {
-		all = append(all, *p)
-	}
-	if p := tune.BudgetProblem(n.knobs.registry, n.cfg.MemoryLimit); p != nil {
-		all = append(all, *p)
+	for _, p := range []*pushdapi.Problem{
+		n.member.Problem(),
+		n.restore.Problem(),
+		n.cfg.MissingItemProblem(n.items),
+		credentials.NameProblem(n.shared.TLS, n.items.Domains.Get()),
+		n.converge.Problem(),
+		n.eraser.Problem(),
+		n.items.FileProblem(),
+		n.pusher.problem(),
+		tune.BudgetProblem(n.knobs.registry, n.cfg.MemoryLimit),
+	} {
+		if p != nil {
+			all = append(all, *p)
+		}
 	}
 	if why := n.recorder.Summary().Paused; why != "" {
 		all = append(all, pushdapi.Problem{Code: pushdapi.ProblemRecorderPaused, Message: "the recorder cannot write: " + why})
@@ -58,10 +47,10 @@ func (n *Node) readiness() error {
 	if p := n.member.Problem(); p != nil && p.NotReady {
 		return errors.New(p.Message)
 	}
-	if p := n.restoreProblem(); p != nil {
+	if p := n.restore.Problem(); p != nil {
 		return errors.New(p.Message)
 	}
-	if p := n.configProblem(); p != nil && p.NotReady {
+	if p := n.cfg.MissingItemProblem(n.items); p != nil && p.NotReady {
 		return errors.New(p.Message)
 	}
 	return nil

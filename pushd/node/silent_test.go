@@ -27,7 +27,7 @@ func TestALateLoopIsNamedAndHarmless(t *testing.T) {
 	}
 	late := time.After(time.Minute)
 	busy, release := make(chan struct{}), make(chan struct{})
-	go n.workers.All[1].Do(context.Background(), func() { close(busy); <-release })
+	go n.loops.All[1].Do(context.Background(), func() { close(busy); <-release })
 	<-busy
 	s, err := n.Sample(t.Context())
 	for tries := 0; err == nil && len(s.SilentLoop) != 1 && tries < 5; tries++ { // the other was late too

@@ -2,24 +2,25 @@ package node
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/api/admin"
+	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tap"
 )
 
 // mirror is the node's tap as its API serves it.
 type mirror struct{ *tap.Tap }
 
-func (n *Node) newTap() *tap.Tap {
-	v := n.version()
+func newTap(v pushdapi.Version, knobs tap.Knobs, clock *reactor.Clock, loops int, log *slog.Logger) *tap.Tap {
 	build := v.Version
 	if v.Commit != "" {
 		build += " " + v.Commit
 	}
-	clock := n.shared.Clock
-	return tap.New(tap.Config{Knobs: n.knobs.tap, Clock: clock.Now, Wall: clock.Wall, Loops: n.loops,
-		Node: n.cfg.NodeName, Build: build, Log: n.log})
+	return tap.New(tap.Config{Knobs: knobs, Clock: clock.Now, Wall: clock.Wall, Loops: loops,
+		Node: v.Node, Build: build, Log: log})
 }
 
 // Mirror implements admin.Tap.

@@ -4,25 +4,40 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/timeline"
+	"github.com/pushfleet/pushfleet/pushd/api/ports"
+	"github.com/pushfleet/pushfleet/pushd/control/config"
+	"github.com/pushfleet/pushfleet/pushd/control/lifecycle"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tap"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/upgrade"
 )
 
+// successor is what a node knows of the process that takes over from it.
+type successor struct {
+	notify   func(pid int) // see OnLeave
+	serves   chan struct{} // closed when it has taken over
+	finished chan struct{} // closed when it no longer needs this process
+}
+
+func newSuccessor() successor {
+	return successor{notify: func(int) {}, serves: make(chan struct{}), finished: make(chan struct{})}
+}
+
 // Upgrade replaces this process with the binary that is now at its path, and keeps all connections. tell is called
 // with each step, and by names the caller in the timeline. After an error the node continues unchanged. Otherwise
 // the channel of Left is closed.
 func (n *Node) Upgrade(by string, tell func(step string)) (u pushdapi.UpgradeStep, err error) {
-	if !n.tryLockUpgrades() {
+	if !n.life.TryLock() {
 		return u, errors.New("an upgrade is in progress: wait for it to finish")
 	}
-	defer n.upgrading.Unlock()
+	defer n.life.Unlock()
 	if err := n.Ready(); err != nil {
 		return u, err
 	}
@@ -30,59 +45,48 @@ func (n *Node) Upgrade(by string, tell func(step string)) (u pushdapi.UpgradeSte
 		return u, errors.New("pushd is the container's first process, so an upgrade would stop the container: start pushd under an init (docker run --init), or replace the container")
 	}
 	binary, _ := handover.Program() // HandOver reports the error
-	if err := n.checkUpgradePath(binary); err != nil {
+	if err := upgrade.CheckPath(binary, n.member.Alone()); err != nil {
 		return u, err
 	}
 	n.checker.Pause(true) // a successor would take a check for a client
 	defer n.checker.Pause(false)
 	n.drainer.Stop() // a successor would not continue a rebalance
-	n.note(timeline.Event{Kind: timeline.KindUpgrade, Text: "upgrade from " + build.Version + " started", By: by})
+	n.journal.Note(timeline.Event{Kind: timeline.KindUpgrade, Text: "upgrade from " + build.Version + " started", By: by})
 	begin := time.Now()
 	u, err = upgrade.HandOver(n.UpgradeConfig(), n.intro(), upgrade.Hooks{
-		Progress: tell, Release: n.releaseOwned, Leaving: n.leave, Left: n.notifyLeft, CloseState: n.closeState,
-		Done: func() { close(n.farewell) }})
+		Progress: tell,
+		Release:  func() (reclaim func()) { return n.releaseOwned(context.Background()) },
+		Leaving: func() {
+			n.life.Enter(lifecycle.HandedOver)
+			n.life.BeginClosing()
+			n.listeners.Unclaim()
+		},
+		Left:       n.successor.notify,
+		CloseState: n.closeState,
+		Done:       func() { close(n.successor.finished) },
+	})
 	if err != nil {
 		n.log.Error("upgrade failed, nothing has changed", "err", err)
-		n.note(timeline.Event{Kind: timeline.KindUpgrade, Text: "upgrade failed", Detail: err.Error()})
+		n.journal.Note(timeline.Event{Kind: timeline.KindUpgrade, Text: "upgrade failed", Detail: err.Error()})
 		return u, fmt.Errorf("%w; the node keeps running unchanged", err)
 	}
-	n.private.admin.EndProbes()
-	close(n.left)
+	n.admin.EndProbes()
+	close(n.successor.serves)
 	u.Seconds = time.Since(begin).Seconds()
 	n.log.Info("handed over to the new process", "pid", u.PID, "connections", u.Connections, "silence_s", u.SilenceSeconds, "took_s", u.Seconds)
 	return u, nil
 }
 
-// tryLockUpgrades locks n.upgrading unless an upgrade is in progress. It first waits for Start of a successor, whose
-// predecessor may already have reported success.
-func (n *Node) tryLockUpgrades() bool {
-	n.succeeding.RLock()
-	defer n.succeeding.RUnlock()
-	return n.upgrading.TryLock()
-}
-
 // Left is closed when another process has taken over. This process should then call Stop and exit.
-func (n *Node) Left() <-chan struct{} { return n.left }
+func (n *Node) Left() <-chan struct{} { return n.successor.serves }
 
 // OnLeave sets a function that is called with the successor's process ID. Call it before Start.
-func (n *Node) OnLeave(f func(pid int)) { n.onLeave = f }
-
-// stopLeft is Stop after an upgrade.
-func (n *Node) stopLeft(ctx context.Context) error {
-	select {
-	case <-n.farewell:
-	case <-ctx.Done():
-	}
-	n.closePrivate(ctx)
-	close(n.stop)
-	n.running.Wait()
-	return n.close()
-}
+func (n *Node) OnLeave(f func(pid int)) { n.successor.notify = f }
 
 // UpgradeConfig lists the parts of the node that an upgrade transfers.
 func (n *Node) UpgradeConfig() upgrade.Config {
-	c := upgrade.Config{Loops: &n.workers, Shared: n.shared, Broker: n.publish, Knobs: n.knobs.registry, Fleet: n.fleet,
-		Events: n.events, Webhooks: n.pusher.hooks, Private: n.private.Servers, Log: n.log}
+	c := upgrade.Config{Loops: &n.loops.Loops, Shared: n.shared, Broker: n.publish, Knobs: n.knobs.registry, Fleet: n.fleet,
+		Events: n.events, Webhooks: n.pusher.hooks, Private: n.ports.Servers, Log: n.log}
 	if n.inbox != nil {
 		c.Store = n.inbox
 	}
@@ -92,41 +96,70 @@ func (n *Node) UpgradeConfig() upgrade.Config {
 // intro describes the clock, loops and client listeners that a successor must adopt.
 func (n *Node) intro() handover.Intro {
 	r := n.shared.Clock.Read()
-	in := handover.Intro{Epoch: n.epoch, Started: n.started, Clock: [2]int64{r.Now, r.Mono}, Loops: n.loops, TLS: n.introduceTLS()}
-	for _, c := range n.listen {
-		in.Listeners = append(in.Listeners, handover.Listener{Asked: n.asked[c], Addr: c.Addr.String(), Proxy: c.Proxy, TLS: c.TLS, Inherited: c.Inherited > 0, FD: c.Inherited})
-	}
-	return in
+	return handover.Intro{Epoch: n.epoch, Started: n.started, Clock: [2]int64{r.Now, r.Mono}, Loops: n.loops.Size,
+		TLS: n.tlsFiles.Introduce(n.items), Listeners: n.listeners.Introduce()}
 }
 
-// releaseOwned gives away the work that other nodes depend on, and returns the function that takes it back.
-func (n *Node) releaseOwned() (reclaim func()) {
-	n.releaseStore(context.Background())
-	return n.releasePartitions(context.Background())
-}
-
-// leave marks the node as handed over.
-func (n *Node) leave() {
-	n.state.Store(stateLeft)
-	n.closing.Store(new(time.Now()))
-	for _, l := range n.listen {
-		l.Unclaim()
-	}
-}
-
-func (n *Node) notifyLeft(pid int) {
-	if n.onLeave != nil {
-		n.onLeave(pid)
-	}
-}
-
-// closeState closes the parts that only one process may have open.
+// closeState closes the parts whose files only one process may have open.
 func (n *Node) closeState(ctx context.Context) {
-	n.tap.Stop(tap.EndDrain)
+	n.shared.Tap.Stop(tap.EndDrain)
 	n.tuner.Close()
 	n.recorder.Close("handed over to a new process in an upgrade")
 	n.assessor.Close()
-	n.timeline.Close()
+	n.journal.Timeline.Close()
 	n.member.Close()
-	n.endKeeper(ctx)
+	n.keepers.Close(ctx)
+}
+
+func (n *Node) stopAfterUpgrade(ctx context.Context) error {
+	select {
+	case <-n.successor.finished:
+	case <-ctx.Done():
+	}
+	n.closePorts(ctx)
+	n.endGoroutines()
+	return n.free()
+}
+
+// NewSuccessor is New for a process that takes over from the process at the other end of links. An error is also
+// reported to that process.
+func NewSuccessor(cfg config.Config, log *slog.Logger, links []*handover.Link) (*Node, error) {
+	h, err := upgrade.Meet(links)
+	if err != nil {
+		return nil, err
+	}
+	cfg.Loops = h.Loops
+	n, err := newNode(cfg, log, h)
+	if err == nil {
+		err = n.tlsFiles.CheckTakeover(n.items, h.TLS)
+	}
+	if err != nil {
+		h.Fail(err)
+	}
+	return n, err
+}
+
+// takeOver gets the connections of the predecessor. If it fails, the predecessor continues unchanged.
+func (n *Node) takeOver() error {
+	prepare := func() error {
+		if err := upgrade.CheckPath(fmt.Sprintf("/proc/%d/exe", os.Getppid()), n.member.Alone()); err != nil {
+			return err
+		}
+		wanted := ports.Configured(&n.cfg)
+		n.ports.Inherit(n.heir.Sockets, wanted) // first: loops with descriptor tables of their own would keep copies
+		if err := n.startLoops(); err != nil {
+			return err
+		}
+		return n.ports.ListenAdded(wanted)
+	}
+	return n.heir.TakeOver(n.UpgradeConfig(), upgrade.Steps{Prepare: prepare, Took: n.member.Expect, Serve: n.startPorts})
+}
+
+// inheritState runs once the predecessor has called closeState.
+func (n *Node) inheritState() {
+	n.listeners.ClaimAdopted()
+	if err := n.keepers.StartEmbedded(); err != nil {
+		n.log.Error("cannot start the keeper; continuing without it", "err", err)
+	}
+	n.openState()
 }

@@ -17,6 +17,8 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/netlist"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/redact"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 	"github.com/pushfleet/pushfleet/pushd/broker/events"
 	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
@@ -190,4 +192,15 @@ func (i *Items) Missing() (names []string) {
 		}
 	}
 	return names
+}
+
+// FileProblem returns nil unless a file of an item is refused. It omits certificates and keys, whose released codes
+// come from the node's stats.
+func (i *Items) FileProblem() *pushdapi.Problem {
+	err := i.Refused(configitem.Certificates, configitem.ClientCA, configitem.TokenKeys, configitem.TokenSecret)
+	if err == nil {
+		return nil
+	}
+	return &pushdapi.Problem{Code: pushdapi.ProblemFileRefused,
+		Message: "cannot load a changed file, so its previous content stays in use: " + redact.Text(err.Error())}
 }

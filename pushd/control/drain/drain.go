@@ -4,8 +4,10 @@ package drain
 import (
 	"cmp"
 	"context"
+	"errors"
 	"log/slog"
 	"math"
+	"net/http"
 	"sync"
 	"time"
 
@@ -13,12 +15,14 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/timeline"
 	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/pushd/control/lifecycle"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 )
 
 // Config has the dependencies of a Drainer.
 type Config struct {
 	Node    string
+	Life    *lifecycle.State
 	Loops   *figures.Loops
 	Clients func() int64          // the number of connected clients
 	Notice  *knob.Duration        // how long a client has to leave
@@ -51,9 +55,21 @@ type order struct {
 // for.
 const interval = 50 * time.Millisecond
 
-// Start begins to move all clients, or as many as the order says. If a drain is running, nothing changes. by names
-// the caller in the timeline.
-func (d *Drainer) Start(by string, o pushdapi.DrainOrder) pushdapi.Drain {
+// Drain begins to move all clients, or as many as the order says. If a drain is running, nothing changes. by names
+// the caller in the timeline. It fails unless the node serves.
+func (d *Drainer) Drain(by string, o pushdapi.DrainOrder) (pushdapi.Drain, error) {
+	life := d.c.Life
+	if !life.TryLock() { // a successor would not continue the drain
+		return pushdapi.Drain{}, &pushdapi.Error{Status: http.StatusConflict, Code: "upgrade", Message: "an upgrade is in progress: try again when it has finished"}
+	}
+	defer life.Unlock()
+	if p := life.Phase(); p != lifecycle.Serving {
+		return pushdapi.Drain{}, &pushdapi.Error{Status: http.StatusConflict, Code: "state", Message: "the node is " + p.String() + " and cannot start a gradual drain"}
+	}
+	return d.start(by, o), nil
+}
+
+func (d *Drainer) start(by string, o pushdapi.DrainOrder) pushdapi.Drain {
 	d.mu.Lock()
 	again := d.order != nil
 	if !again {
@@ -121,6 +137,26 @@ func (d *Drainer) All() bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.order != nil && d.order.Connections == 0
+}
+
+// Ready returns why the node accepts no clients, or nil.
+func (d *Drainer) Ready() error {
+	if err := d.c.Life.Ready(); err != nil {
+		return err
+	}
+	if d.All() {
+		return errors.New("node is draining: run pushctl undrain to accept clients again")
+	}
+	return nil
+}
+
+// Phase returns the phase that the node reports, which is also lifecycle.Draining while all clients are being moved.
+func (d *Drainer) Phase() lifecycle.Phase {
+	p := d.c.Life.Phase()
+	if p == lifecycle.Serving && d.All() {
+		return lifecycle.Draining
+	}
+	return p
 }
 
 // run asks clients to leave at the rate of an order, until the order is done or ctx ends.

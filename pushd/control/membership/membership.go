@@ -96,3 +96,25 @@ func (m *Member) Keepers() pushdapi.Follow {
 	}
 	return m.follower.State()
 }
+
+// Go adds a user of the engine that runs in its own goroutine. run must return when ctx is done.
+func (m *Member) Go(run func(ctx context.Context, e *engine.Engine)) {
+	m.Use(func(e *engine.Engine) func(context.Context) {
+		ctx, cancel := context.WithCancel(context.Background())
+		var running sync.WaitGroup
+		running.Go(func() { run(ctx, e) })
+		return func(context.Context) {
+			cancel()
+			running.Wait()
+		}
+	})
+}
+
+// DeriveKey is engine.Engine.DeriveKey. It returns nil while no engine is open.
+func (m *Member) DeriveKey(purpose string) []byte {
+	e := m.Engine()
+	if e == nil {
+		return nil
+	}
+	return e.DeriveKey(purpose)
+}

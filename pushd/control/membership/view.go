@@ -76,3 +76,12 @@ func refuses(ctx context.Context, address string) bool {
 	}
 	return errors.Is(err, syscall.ECONNREFUSED)
 }
+
+// Unreachable is described at conns.Conns.
+func (m *Member) Unreachable(user string) (nodes []string, owner string) {
+	_, nodes = m.Members()
+	if m.c.Fleet != nil && user != "" {
+		owner = m.c.Fleet.Owner(user)
+	}
+	return nodes, owner
+}

@@ -158,3 +158,12 @@ func guarded(catalogue []Figure, s *Sample) map[string]float64 {
 	}
 	return m
 }
+
+// LastStats returns the stats of Last, or nil.
+func (t *Taker) LastStats() *pushdapi.Stats {
+	s := t.Last()
+	if s == nil {
+		return nil
+	}
+	return &s.Stats
+}

@@ -1,0 +1,74 @@
+package node
+
+import (
+	"context"
+	"path/filepath"
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/api/admin"
+	"github.com/pushfleet/pushfleet/pushd/broker/jobs"
+	"github.com/pushfleet/pushfleet/pushd/control/storage/erase"
+	"github.com/pushfleet/pushfleet/pushd/control/storage/maintain"
+	"github.com/pushfleet/pushfleet/pushd/control/storage/manager"
+	"github.com/pushfleet/pushfleet/pushd/control/storage/shards"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session"
+	"github.com/pushfleet/pushfleet/pushd/observe/tally"
+	"github.com/pushfleet/pushfleet/pushd/store"
+)
+
+// storeWait is longer than a new process usually needs to open the store.
+const storeWait = 2 * time.Second
+
+// buildStore must precede the start of the loops. A node that stands alone and stores nothing has no store.
+func (n *Node) buildStore() {
+	if n.cfg.StandsAlone() && n.cfg.Fleet.Inbox == 0 {
+		return
+	}
+	n.stored = tally.Store{Outcomes: &n.shared.Outcomes, History: n.shared.History, Apps: n.shared.Apps, OnAck: n.events.Acked}
+	n.inbox = shards.New(manager.Config{Node: &n.cfg, Member: n.member, Log: n.log,
+		Knobs: n.knobs.inbox, Registry: n.knobs.registry, MessageBytes: n.knobs.publish.MessageBytes,
+		Uptime: func() time.Duration { return n.figures.Mono(time.Now()) },
+		Hooks: manager.Hooks{
+			Events: store.Events{Settled: n.publish.Stored, Arrived: n.publish.Arrived, Followed: n.loops.Follow},
+			Wrote:  n.stored.Wrote, Parked: n.stored.Parked, Acked: n.stored.Acked, Evicted: n.stored.Evicted, Joined: n.publish.Joined,
+			Found:     func() { n.loops.Each((*session.Table).MailCame) },
+			Rewound:   func(to uint64) { n.loops.Each(func(t *session.Table) { t.RewindMail(to) }) },
+			Restored:  func() { n.loops.Each((*session.Table).RefetchMail) },
+			Unacked:   func(m *store.Message) (func() bool, error) { return n.events.Unacked(string(m.To), m.Seq, m.Data) },
+			Webhooks:  n.events.Any,
+			WhileOpen: func(ctx context.Context) { n.api.Jobs.Run(ctx) },
+		}})
+	n.shared.Inbox, n.publish.Inbox = n.inbox, n.inbox
+	n.publish.ExpectsStore = n.member.ExpectsStore
+	n.shared.ExpectsStore, n.shared.StoreWait = n.member.ExpectsStore, storeWait
+	n.publish.HasWebhook = func(user string) bool { return n.events.Of(user) != nil }
+	n.shared.Layout = func() store.Layout { return n.inbox.Layout() }
+	n.preflight.Store = n.inbox
+	shards.Placer{Store: n.inbox, Fleet: n.fleet, Follower: n.keepers.Follower, Relayout: func() { n.loops.Each((*session.Table).RelayoutMail) }}.Follow()
+	n.api.Jobs = jobs.New(jobs.Config{Node: n.cfg.NodeName, Store: n.inbox.Main(), Knobs: n.knobs.jobs, Send: n.api.Send, SliceMax: n.knobs.publish.UsersMax.Get})
+	if n.bearers != nil {
+		n.api.Jobs.TokenValid = n.bearers.Valid
+	}
+}
+
+func (n *Node) buildEraser() {
+	n.eraser = erase.New(erase.Config{Node: n.cfg.NodeName, Dir: filepath.Join(n.cfg.StateDir, "inbox"), External: n.cfg.Fleet.NATS != "", Log: n.log,
+		Engine: n.member.Engine, Shard: n.cfg.Fleet.Shard, Shards: n.inbox.Names, Inbox: n.inbox.Await,
+		Peers: n.peers.Names, Ask: n.peers.Asker.AskOne, Forget: n.conns.Forget})
+	n.member.Go(n.eraser.Run)
+}
+
+// storeMaintenance is nil on a node that can have no store.
+func (n *Node) storeMaintenance() admin.Store {
+	if n.inbox == nil {
+		return nil
+	}
+	return maintain.New(maintain.Config{Store: n.inbox, Shard: n.cfg.Fleet.Shard, Engine: n.member.Engine, Dir: n.cfg.StateDir, Log: n.log,
+		Removed: n.peers.IsRemoved,
+		Ask: func(ctx context.Context, node, question string) []byte {
+			if node == n.cfg.NodeName {
+				return n.answer(ctx, question)
+			}
+			return n.peers.Asker.AskOne(ctx, node, question)
+		}})
+}

@@ -1,0 +1,131 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/timeline"
+	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/pushd/control/lifecycle"
+	"github.com/pushfleet/pushfleet/pushd/gateway/tap"
+)
+
+// Stop closes all connections gracefully, spread over drain.window. It returns when they are gone or ctx is done.
+func (n *Node) Stop(ctx context.Context) error {
+	if n.life.Phase() == lifecycle.HandedOver {
+		return n.stopAfterUpgrade(ctx)
+	}
+	if !n.life.BeginStop() {
+		return nil
+	}
+	return n.shutDown(ctx)
+}
+
+// shutDown drains the clients and stops all parts of a node that has started them.
+func (n *Node) shutDown(ctx context.Context) error {
+	n.drainer.Stop()
+	begin := time.Now()
+	open := n.shared.Open.Load()
+	window := n.knobs.drain.Get()
+	if deadline, ok := ctx.Deadline(); ok {
+		window = min(window, time.Until(deadline)*6/10)
+	}
+	n.log.Info("draining", "connections", open, "window", window.Round(time.Millisecond).String())
+	n.journal.Note(timeline.Event{Kind: timeline.KindNode, Text: "stopping", Detail: units.Plural(open, "connection")})
+	if n.fleet == nil || !n.fleet.Takes() {
+		n.shared.Router.End()
+	}
+	n.releaseOwned(ctx)
+	n.nodeInfo.Gather(ctx)
+	n.loops.Drain(ctx, window)
+	n.leaveFleet(ctx)
+	n.tuner.Close()
+	n.recorder.Close("the node stopped")
+	left := n.shared.Open.Load()
+	n.life.BeginClosing()
+	n.loops.Stop()
+	n.shared.Tap.Stop(tap.EndDrain) // after the close frames, which it mirrors
+	if n.inbox != nil {
+		n.inbox.FlushAcks(ctx) // while their events can still be sent
+	}
+	n.events.Close(ctx, n.log)
+	n.pusher.hooks.Close(ctx)
+	n.member.Close()
+	n.keepers.Close(ctx)
+	n.closePorts(ctx)
+	n.endGoroutines()
+	n.life.Enter(lifecycle.Stopped)
+	n.journal.Stopped()
+	n.assessor.Close()
+	n.journal.Timeline.Close()
+	n.log.Info("stopped", "connections", open, "cut_off", left, "took", time.Since(begin).Round(time.Millisecond).String())
+	return n.free()
+}
+
+// releaseOwned gives the store's leadership and the partitions to the other nodes, so that they are not affected by a
+// stop or an upgrade. It returns a function that takes the partitions back.
+func (n *Node) releaseOwned(ctx context.Context) (reclaim func()) {
+	if n.inbox != nil {
+		n.inbox.Release(ctx)
+	}
+	if n.fleet == nil {
+		return func() {}
+	}
+	n.fleet.Release(ctx)
+	return n.fleet.Reclaim
+}
+
+// leaveFleet gives the replay buffers of absent users to the other nodes. It then refuses further messages, and waits
+// for the outcomes of the accepted ones: without the links, a message could neither reach its receivers nor cause a gap.
+func (n *Node) leaveFleet(ctx context.Context) {
+	if n.fleet != nil {
+		given, left := n.fleet.HandOn(ctx, n.shared.Router.IdleUsers)
+		if given+left > 0 {
+			n.log.Info("offered the replay buffers of absent users to the other nodes", "users", given, "lost", left)
+		}
+	}
+	n.shared.Router.End()
+	if n.fleet == nil || !n.fleet.Any() {
+		return
+	}
+	n.publish.Drain()
+	ctx, cancel := context.WithTimeout(ctx, n.knobs.fleet.Silence.Get())
+	defer cancel()
+	if n.publish.Hold(ctx) == nil {
+		n.publish.Release()
+	}
+}
+
+// abort undoes a start that failed half way.
+func (n *Node) abort() {
+	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
+	defer cancel()
+	n.member.Close()
+	n.keepers.Close(ctx)
+	n.closePorts(ctx)
+	n.loops.Stop()
+	n.loops.Wait()
+	n.listeners.Release()
+	n.events.Leave()
+	n.pusher.hooks.Leave()
+	n.free()
+}
+
+func (n *Node) endGoroutines() {
+	close(n.stop)
+	n.running.Wait()
+	n.loops.Wait()
+}
+
+// free releases the memory of a node whose goroutines have ended.
+func (n *Node) free() error {
+	if n.fleet != nil {
+		n.fleet.Close()
+	}
+	n.shared.TLS.Wait()
+	err := n.loops.Close()
+	n.figures.Close()
+	n.listeners.Unclaim()
+	return errors.Join(err, n.shared.History.Close(), n.shared.Router.Close(), n.shared.Messages.Close())
+}

@@ -1,0 +1,46 @@
+// Package tally counts what happens outside the event loops in the node's meters: the connections of back ends, and
+// the results of the store.
+package tally
+
+import (
+	"net"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
+	"github.com/pushfleet/pushfleet/pushd/meter/outcome"
+)
+
+// BackEnds counts the outcomes of connections to the API.
+type BackEnds struct{ Outcomes *outcome.Meter }
+
+// Handshake counts a TLS handshake, which has succeeded if err is nil.
+func (b BackEnds) Handshake(peer net.Addr, err error) {
+	if err == nil {
+		b.Outcomes.Succeeded(pushdapi.RequestAPITLS, "")
+		return
+	}
+	reason, counts := tlsconn.Reason(err)
+	if tcp, ok := peer.(*net.TCPAddr); ok && counts {
+		b.Outcomes.Refused(pushdapi.RequestAPITLS, "", reason, outcome.Client{Addr: tcp.AddrPort().Addr(), Detail: err.Error()})
+	}
+}
+
+// Slow counts a slow or abandoned request to publish.
+func (b BackEnds) Slow(peer net.Addr, reason string) {
+	b.failed(pushdapi.RequestSlowPublish, reason, peer)
+}
+
+// Silent counts connections that have sent no request.
+func (b BackEnds) Silent(peers []net.Addr) {
+	for _, peer := range peers {
+		b.failed(pushdapi.RequestAPISilent, "timeout", peer)
+	}
+}
+
+func (b BackEnds) failed(kind, reason string, peer net.Addr) {
+	var client outcome.Client
+	if tcp, ok := peer.(*net.TCPAddr); ok {
+		client.Addr = tcp.AddrPort().Addr()
+	}
+	b.Outcomes.Failed(kind, "", reason, client)
+}
