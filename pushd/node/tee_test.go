@@ -456,10 +456,13 @@ func TestATeeThatIsNotReadFillsItsBuffer(t *testing.T) {
 		c.Knobs["tap.stall_timeout"], c.Knobs["tap.buffer_bytes_max"] = "10m", "1MiB"
 	})
 	reader, ann := unread(t, n)
-	fill(t, n, ann, func(s *pushdapi.Tap) bool { return s.DroppedBy["buffer"] > 0 })
-	if s := n.Stats(); s.Tap.BufferBytes > 1<<20 || s.Tap.BufferBytes == 0 {
-		t.Errorf("%d bytes wait for the reader, at most 1 MiB may", s.Tap.BufferBytes)
-	}
+	// On a busy machine, the buffer can overflow and empty again before the socket is full.
+	fill(t, n, ann, func(s *pushdapi.Tap) bool {
+		if s.BufferBytes > 1<<20 {
+			t.Errorf("%d bytes wait for the reader, at most 1 MiB may", s.BufferBytes)
+		}
+		return s.DroppedBy["buffer"] > 0 && s.BufferBytes > 0
+	})
 	reader.Close()
 	if s := ended(t, n, "gone"); s.DroppedBy["buffer"] == 0 {
 		t.Errorf("nothing was left out: %+v", *s)
