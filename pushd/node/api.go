@@ -23,8 +23,8 @@ import (
 
 // buildAPI creates the HTTP servers. Requests on the client listeners wait until startPorts.
 func (n *Node) buildAPI() {
-	backEnds := tally.BackEnds{Outcomes: &n.shared.Outcomes}
-	n.ports.Servers = private.New(n.shared.Traffic, n.log)
+	backEnds := tally.BackEnds{Outcomes: &n.shared.Meters.Outcomes}
+	n.ports.Servers = private.New(n.shared.Meters.Traffic, n.log)
 	n.ports.OnHandshake = backEnds.Handshake
 	n.ports.OnSlow = backEnds.Slow
 	n.ports.Uploads = httpconn.NewUploads(max(n.shared.Messages.Max()/8, 4<<20))
@@ -32,7 +32,7 @@ func (n *Node) buildAPI() {
 		return path == "/v1/send" || path == "/v1/broadcast" || backend.IsTrigger(path)
 	}
 	if n.cfg.API.OnClientPort {
-		n.public = public.New(public.Config{Native: n.api, Tokens: n.bearers, Signed: n.pusher.api.Wrap, Ready: n.readiness, Traffic: n.shared.Traffic, Log: n.log})
+		n.public = public.New(public.Config{Native: n.api, Tokens: n.bearers, Signed: n.pusher.api.Wrap, Ready: n.readiness, Traffic: n.shared.Meters.Traffic, Log: n.log})
 		n.shared.Bridge = &bridge.Bridge{Server: n.public}
 	}
 }
@@ -42,9 +42,9 @@ func (n *Node) startPorts() error {
 	n.admin = admin.New(admin.Config{
 		Version: version(n.cfg.NodeName), Epoch: n.epoch, Ready: n.readiness, Limits: n.knobs.admin, ProbeSocket: n.cfg.ProbeSocket, Log: n.log,
 		Source: adminSource{&n.conns, n.figures, n.member}, BySocketID: n.conns.BySocketID, Watcher: &n.conns, Resources: conns.Resources,
-		Figures: n.figures, Traffic: n.shared.Traffic, GroupSizes: n.shared.Router.GroupSizes, Closed: n.shared.Closed, Keeper: n.keepers.Metrics(),
+		Figures: n.figures, Traffic: n.shared.Meters.Traffic, GroupSizes: n.shared.Router.GroupSizes, Closed: n.shared.Meters.Closed, Keeper: n.keepers.Metrics(),
 		Recorder: n.recorder, Timeline: n.journal.Timeline, GrantCheck: n.grants.Add, Acknowledge: n.assessor.Acknowledge,
-		Tap: mirror{n.shared.Tap}, TeeSecretFile: credentials.TeeSecretFile(&n.cfg),
+		Tap: mirror{n.shared.Meters.Tap}, TeeSecretFile: credentials.TeeSecretFile(&n.cfg),
 		Upgrade: n.Upgrade, Drainer: n.drainer, Restart: n.restarter.Request, Store: n.storeMaintenance(), Erase: n.eraser.Erase,
 		Knobs: n.knobs.registry, VetKnob: n.preflight.LocalKnob,
 		Settings: func() []pushdapi.Setting {

@@ -79,7 +79,7 @@ func newNode(cfg config.Config, log *slog.Logger, h *upgrade.Predecessor) (*Node
 	n.figures = figures.New(figures.Config{Node: n.sample, Check: new(health.Monitor).Check})
 	n.buildBroker()
 	n.buildRequests()
-	n.shared.Dialect = n.pusher.attach(cfg.NodeName, n.api, n.publish, n.shared.Router)
+	n.shared.Access.Dialect = n.pusher.attach(cfg.NodeName, n.api, n.publish, n.shared.Router)
 	n.buildStore()
 	n.buildEraser()
 	n.buildDispatch()
@@ -115,37 +115,23 @@ func (n *Node) buildGateway() error {
 	size := n.knobs.history
 	n.knobs.registry.OnChange(size.Name(), func(knob.State) { past.Resize(size.Get()) })
 	past.Resize(size.Get())
-	n.shared = &conn.Shared{
-		Epoch:        n.epoch,
-		Clock:        clock,
-		Router:       routes,
-		Messages:     messages,
-		Receipts:     receipt.NewTable(receipt.OpenMax),
-		Closed:       stats.NewClosed(int(n.knobs.closed.Get())),
-		Tracer:       trace.New(),
-		History:      past,
-		Traffic:      traffic.New(),
-		Tap:          newTap(version(n.cfg.NodeName), n.knobs.tap, clock, n.loops.Size, n.log),
-		ProxyTrusted: n.cfg.ProxyTrusted,
-		AllowOrigins: n.cfg.CORSOrigins,
-		TokenCookie:  n.cfg.JWT.Cookie,
-		Shadow:       n.cfg.Shadow,
-		Knobs:        n.knobs.session,
-		QueueKnobs:   n.knobs.queue,
-		RouterKnobs:  n.knobs.router,
-		Doubt:        n.loops.Doubt,
-		Apps:         n.knobs.queue.Apps,
-		Uplink:       n.events.Uplink(),
-		HasUplink:    n.events.Any,
-	}
+	n.shared = conn.NewShared(conn.Core{Epoch: n.epoch, Clock: clock, Router: routes, Messages: messages, Apps: n.knobs.queue.Apps,
+		Knobs: n.knobs.session, QueueKnobs: n.knobs.queue, RouterKnobs: n.knobs.router})
+	n.shared.Networks.Proxies = n.cfg.ProxyTrusted
+	n.shared.Logins = conn.Logins{TokenCookie: n.cfg.JWT.Cookie, AllowOrigins: n.cfg.CORSOrigins, Shadow: n.cfg.Shadow}
+	n.shared.Uplink = conn.Uplink{Available: n.events.Any, Send: n.events.Uplink()}
+	n.shared.Meters = conn.Meters{Closed: stats.NewClosed(int(n.knobs.closed.Get())), Tracer: trace.New(), History: past, Traffic: traffic.New(),
+		Tap: newTap(version(n.cfg.NodeName), n.knobs.tap, clock, n.loops.Size, n.log)}
+	n.shared.Receipts = receipt.NewTable(receipt.OpenMax)
+	n.shared.Doubt = n.loops.Doubt
 	n.loops.Shared = n.shared
 	switch {
 	case n.tokens != nil:
-		n.shared.Verifier = n.grants.Verifier(n.tokens)
+		n.shared.Access.Verifier = n.grants.Verifier(n.tokens)
 	case n.cfg.Auth == config.AuthCert:
-		n.shared.Verifier = n.grants.Verifier(auth.Certificates{})
+		n.shared.Access.Verifier = n.grants.Verifier(auth.Certificates{})
 	case n.cfg.Auth == config.AuthPusher:
-		n.shared.Verifier = n.grants.Verifier(auth.Nobody{})
+		n.shared.Access.Verifier = n.grants.Verifier(auth.Nobody{})
 	}
 	n.tickets = tickets.New(func() []byte { return n.member.DeriveKey("session tickets") })
 	if n.listeners.HasTLS() {
@@ -190,7 +176,7 @@ func (n *Node) buildRouter(clock *reactor.Clock, messages *slab.Messages) (*rout
 func (n *Node) buildBroker() {
 	s := n.shared
 	c := broker.Config{Loops: n.loops, Router: s.Router, Messages: s.Messages, Receipts: s.Receipts,
-		Sessions: conns.Brief{Conns: &n.conns}, Knobs: n.knobs.publish, Clock: s.Clock.Now, Tap: s.Tap, History: s.History, Apps: s.Apps,
+		Sessions: conns.Brief{Conns: &n.conns}, Knobs: n.knobs.publish, Clock: s.Clock.Now, Tap: s.Meters.Tap, History: s.Meters.History, Apps: s.Apps,
 		Transit: transit.New(n.cfg.NodeName, n.epoch, s.Clock.Now),
 		CPU:     &overload.CPU{Limit: conns.UsableCores, Spent: overload.ProcessTime},
 		TestArrived: func(user, text string, seq uint64) {
@@ -209,8 +195,8 @@ func (n *Node) buildBroker() {
 	if n.fleet == nil {
 		return
 	}
-	s.Others = n.fleet
-	s.DedupWindow = n.knobs.publish.DedupWindow.Get
+	s.Fleet.Others = n.fleet
+	s.Fleet.DedupWindow = n.knobs.publish.DedupWindow.Get
 	n.fleet.Attach(s.Router, n.publish.NewRelay(), n.publish.Transit)
 	if n.heir == nil { // a successor learns of its peers in Member.Expect, once it has its connections
 		others, _ := n.member.Peers().Others()

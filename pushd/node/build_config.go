@@ -65,8 +65,8 @@ func (n *Node) applyItems() {
 		return
 	}
 	n.webhooks.Apply(n.items)
-	n.shared.Allow.Set(n.items.Allow.Get())
-	n.shared.Deny.Set(n.items.Deny.Get())
+	n.shared.Networks.Allow.Set(n.items.Allow.Get())
+	n.shared.Networks.Deny.Set(n.items.Deny.Get())
 	if n.shared.TLS != nil {
 		n.shared.TLS.SetChallenges(n.items.Challenges.Get())
 	}

@@ -100,7 +100,7 @@ func (n *Node) buildDispatch() {
 			d.Owner = n.fleet.Owner
 		}
 		d.Set(dispatch.Card{}, nil)
-		n.shared.Dispatch, n.api.Dispatch, c.Dispatcher = d, d, d
+		n.shared.Fleet.Dispatch, n.api.Dispatch, c.Dispatcher = d, d, d
 	}
 	n.nodeInfo = nodeinfo.New(c)
 	n.drainer = drain.New(drain.Config{Node: n.cfg.NodeName, Life: n.life, Loops: &n.loops.Loops, Clients: n.loops.Clients, Notice: n.knobs.drain,

@@ -37,7 +37,7 @@ func (n *Node) buildMonitoring() {
 	n.recorder = recorder.New(recorder.Config{
 		Dir: filepath.Join(n.cfg.StateDir, "recorder"), Node: n.cfg.NodeName, Version: build.Version,
 		Knobs: n.knobs.recorder, Registry: n.knobs.registry, Log: n.log,
-		Figures: n.figures, Backlog: n.loops.Backlog, Conns: n.shared.Open.Load, Upgraded: n.heir != nil,
+		Figures: n.figures, Backlog: n.loops.Backlog, Conns: n.shared.Counts.Open.Load, Upgraded: n.heir != nil,
 		Show: map[string]func(context.Context) (any, error){
 			"stats.json": func(ctx context.Context) (any, error) { return &n.figures.Now(ctx, true).Stats, nil },
 			"top.json": func(ctx context.Context) (any, error) {
@@ -49,7 +49,7 @@ func (n *Node) buildMonitoring() {
 }
 
 func (n *Node) buildChecker() {
-	paths := selfprobe.Paths{Peers: n.peers.Reachable, Send: n.publish.SendTest, Report: n.shared.Outcomes.Tested,
+	paths := selfprobe.Paths{Peers: n.peers.Reachable, Send: n.publish.SendTest, Report: n.shared.Meters.Outcomes.Tested,
 		Subscribe: peers.Subscriber{Fleet: n.fleet, Store: n.inbox}.Subscribe,
 		API: func() netip.AddrPort {
 			addr, _ := netip.ParseAddrPort(n.ports.API) // not valid without a listener
@@ -66,7 +66,7 @@ func (n *Node) buildChecker() {
 		Expect: n.shared.Checks.Expect, Next: n.peers.Next, Stats: n.figures.LastStats, Paths: paths, Domains: domains,
 		CheckOwner: func(node string) bool { return n.fleet == nil || n.fleet.CheckOwner(node) },
 		Replicas:   func() map[string]string { return n.peers.Replicas(n.figures.LastStats()) },
-		Also:       func() { tally.BackEnds{Outcomes: &n.shared.Outcomes}.Silent(n.ports.Silent()) },
+		Also:       func() { tally.BackEnds{Outcomes: &n.shared.Meters.Outcomes}.Silent(n.ports.Silent()) },
 		Listeners: func() []selfprobe.Listener {
 			if n.readiness() != nil {
 				return nil
@@ -84,8 +84,8 @@ func (n *Node) SelfProbe() *selfprobe.Probe {
 		LoopsOnly: n.cfg.Shadow, // an experiment takes every connection of a shadow for a mirrored one
 	})
 	n.loops.ProbeUser = p.User()
-	if v := n.shared.Verifier; v != nil {
-		n.shared.Verifier = p.Verifier(v)
+	if v := n.shared.Access.Verifier; v != nil {
+		n.shared.Access.Verifier = p.Verifier(v)
 	}
 	return p
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/control/storage/manager"
 	"github.com/pushfleet/pushfleet/pushd/control/storage/shards"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/observe/tally"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
@@ -24,7 +25,7 @@ func (n *Node) buildStore() {
 	if n.cfg.StandsAlone() && n.cfg.Fleet.Inbox == 0 {
 		return
 	}
-	n.stored = tally.Store{Outcomes: &n.shared.Outcomes, History: n.shared.History, Apps: n.shared.Apps, OnAck: n.events.Acked}
+	n.stored = tally.Store{Outcomes: &n.shared.Meters.Outcomes, History: n.shared.Meters.History, Apps: n.shared.Apps, OnAck: n.events.Acked}
 	n.inbox = shards.New(manager.Config{Node: &n.cfg, Member: n.member, Log: n.log,
 		Knobs: n.knobs.inbox, Registry: n.knobs.registry, MessageBytes: n.knobs.publish.MessageBytes,
 		Uptime: func() time.Duration { return n.figures.Mono(time.Now()) },
@@ -38,11 +39,10 @@ func (n *Node) buildStore() {
 			Webhooks:  n.events.Any,
 			WhileOpen: func(ctx context.Context) { n.api.Jobs.Run(ctx) },
 		}})
-	n.shared.Inbox, n.publish.Inbox = n.inbox, n.inbox
+	n.shared.Store = conn.Store{Inbox: n.inbox, Expected: n.member.ExpectsStore, OpenWait: storeWait, Layout: func() store.Layout { return n.inbox.Layout() }}
+	n.publish.Inbox = n.inbox
 	n.publish.ExpectsStore = n.member.ExpectsStore
-	n.shared.ExpectsStore, n.shared.StoreWait = n.member.ExpectsStore, storeWait
 	n.publish.HasWebhook = func(user string) bool { return n.events.Of(user) != nil }
-	n.shared.Layout = func() store.Layout { return n.inbox.Layout() }
 	n.preflight.Store = n.inbox
 	shards.Placer{Store: n.inbox, Fleet: n.fleet, Follower: n.keepers.Follower, Relayout: func() { n.loops.Each((*session.Table).RelayoutMail) }}.Follow()
 	n.api.Jobs = jobs.New(jobs.Config{Node: n.cfg.NodeName, Store: n.inbox.Main(), Knobs: n.knobs.jobs, Send: n.api.Send, SliceMax: n.knobs.publish.UsersMax.Get})

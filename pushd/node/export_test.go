@@ -9,7 +9,7 @@ import (
 )
 
 // Failures returns what the node reports to the assessment of its users' service.
-func (n *Node) Failures() []pushdapi.Series { return n.shared.Outcomes.Failures() }
+func (n *Node) Failures() []pushdapi.Series { return n.shared.Meters.Outcomes.Failures() }
 
 // Sample returns the node's current figures.
 func (n *Node) Sample(ctx context.Context) (*figures.Sample, error) {

@@ -120,7 +120,7 @@ func TestSelfProbeNeedsNoKeyOfTheApplication(t *testing.T) {
 	}
 	p := startProbed(t, func(c *config.Config) { c.Auth, c.JWT.HS256SecretFile = config.AuthJWT, secret })
 	p.serves()
-	if _, err := p.shared.Verifier.Verify("guessed", 0); err == nil {
+	if _, err := p.shared.Access.Verifier.Verify("guessed", 0); err == nil {
 		t.Error("another token is let in")
 	}
 }
@@ -209,7 +209,7 @@ func TestAFullNodeIsAlive(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer other.Close()
-	if !testwait.For(time.Minute).Every(0).Reached(func() bool { return p.shared.Open.Load() != 0 }) {
+	if !testwait.For(time.Minute).Every(0).Reached(func() bool { return p.shared.Counts.Open.Load() != 0 }) {
 		t.Fatal("not accepted")
 	}
 	if err := p.check(20 * time.Second); err != nil || p.probe.Connected() {

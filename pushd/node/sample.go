@@ -28,7 +28,7 @@ func (n *Node) sample(ctx context.Context, s *figures.Sample) {
 	s.Clients, s.ClientsTLS, s.ClientsProxy = n.listeners.Addrs()
 	s.KnobRevision, s.KnobsChanged, s.Follow = n.knobs.registry.Revision(), n.knobs.changed.Count(), n.member.Keepers()
 	s.Auth = credentials.DescribeAuth(&n.cfg, n.items, n.tokens)
-	if at := n.shared.ProxiedAt.Load(); at != 0 {
+	if at := n.shared.Logins.ProxiedAt.Load(); at != 0 {
 		s.Auth.ProxiedSeconds = time.Duration(n.shared.Clock.Now() - at).Seconds()
 	}
 	s.Problems = n.problems()
@@ -42,7 +42,7 @@ func (n *Node) sample(ctx context.Context, s *figures.Sample) {
 	s.Process.GCHeld = n.tuner.Held()
 	s.Process.LogLinesLost = daemon.LossOf(n.log).Total
 	s.Recorder = n.recorder.Summary()
-	s.Outcomes = n.shared.Outcomes.Sample(s.Mono)
+	s.Outcomes = n.shared.Meters.Outcomes.Sample(s.Mono)
 	s.Checks, s.Neighbor = n.checker.Results(), n.checker.Neighbor()
 	s.SilentOwner, s.UnreachableReplicas = n.checker.SilentOwner(), n.checker.UnreachableReplicas()
 	s.Impact, s.Fleet = n.assessor.Impact(), pushdapi.FleetOn
@@ -58,7 +58,7 @@ func (n *Node) sample(ctx context.Context, s *figures.Sample) {
 		s.Partitions = n.fleet.Partitions()
 	}
 	addStore(ctx, s)
-	tee := n.shared.Tap.Status()
+	tee := n.shared.Meters.Tap.Status()
 	tee.MirrorsFollows = true
 	s.Events = n.events.Figures("")
 	for _, a := range n.shared.Apps.All() {
@@ -67,7 +67,7 @@ func (n *Node) sample(ctx context.Context, s *figures.Sample) {
 		s.Apps = append(s.Apps, f)
 	}
 	s.ClosingSeconds = n.life.ClosingFor().Seconds() // read last, because the parts above may have closed meanwhile
-	s.Tap, s.Tees = &tee, n.shared.Tap.Total()
+	s.Tap, s.Tees = &tee, n.shared.Meters.Tap.Total()
 	s.Shadow = n.cfg.Shadow
 	if s.Shadow { // it answers messages from clients like a node without a back end
 		s.ShadowCut = map[string]uint64{pushdapi.CutUplink: s.Totals.UplinkNo}
@@ -89,12 +89,12 @@ func sampleStore(all *shards.Store) func(context.Context, *figures.Sample) {
 
 func healthInput(shared *conn.Shared, bearers *access.Book, now time.Time) pushdapi.HealthInput {
 	in := pushdapi.HealthInput{
-		APIMessages: shared.Traffic.Rows(pushdapi.TrafficTokens),
-		Failures:    shared.Outcomes.Failures(),
+		APIMessages: shared.Meters.Traffic.Rows(pushdapi.TrafficTokens),
+		Failures:    shared.Meters.Outcomes.Failures(),
 		TokenApps:   map[string]string{},
 		AppDrops:    map[string]map[string]uint64{},
 	}
-	in.APIRefusals, in.APIStrangers = shared.Traffic.Refusals()
+	in.APIRefusals, in.APIStrangers = shared.Meters.Traffic.Refusals()
 	in.GroupMessages = shared.Router.Activity.Reached()
 	in.BroadcastRate = shared.Knobs.BroadcastRate.Get()
 	if bearers != nil {

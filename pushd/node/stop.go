@@ -26,7 +26,7 @@ func (n *Node) Stop(ctx context.Context) error {
 func (n *Node) shutDown(ctx context.Context) error {
 	n.drainer.Stop()
 	begin := time.Now()
-	open := n.shared.Open.Load()
+	open := n.shared.Counts.Open.Load()
 	window := n.knobs.drain.Get()
 	if deadline, ok := ctx.Deadline(); ok {
 		window = min(window, time.Until(deadline)*6/10)
@@ -42,10 +42,10 @@ func (n *Node) shutDown(ctx context.Context) error {
 	n.leaveFleet(ctx)
 	n.tuner.Close()
 	n.recorder.Close("the node stopped")
-	left := n.shared.Open.Load()
+	left := n.shared.Counts.Open.Load()
 	n.life.BeginClosing()
 	n.loops.Stop()
-	n.shared.Tap.Stop(tap.EndDrain) // after the close frames, which it mirrors
+	n.shared.Meters.Tap.Stop(tap.EndDrain) // after the close frames, which it mirrors
 	if n.inbox != nil {
 		n.inbox.FlushAcks(ctx) // while their events can still be sent
 	}
@@ -127,5 +127,5 @@ func (n *Node) free() error {
 	err := n.loops.Close()
 	n.figures.Close()
 	n.listeners.Unclaim()
-	return errors.Join(err, n.shared.History.Close(), n.shared.Router.Close(), n.shared.Messages.Close())
+	return errors.Join(err, n.shared.Meters.History.Close(), n.shared.Router.Close(), n.shared.Messages.Close())
 }

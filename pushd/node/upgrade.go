@@ -102,7 +102,7 @@ func (n *Node) intro() handover.Intro {
 
 // closeState closes the parts whose files only one process may have open.
 func (n *Node) closeState(ctx context.Context) {
-	n.shared.Tap.Stop(tap.EndDrain)
+	n.shared.Meters.Tap.Stop(tap.EndDrain)
 	n.tuner.Close()
 	n.recorder.Close("handed over to a new process in an upgrade")
 	n.assessor.Close()

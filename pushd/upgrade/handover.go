@@ -261,7 +261,7 @@ func (s *successor) switchOver() (u pushdapi.UpgradeStep, err error) {
 		s.Webhooks.Release()
 		return u, err
 	}
-	u = pushdapi.UpgradeStep{PID: s.cmd.Process.Pid, Connections: s.Shared.Open.Load(), SilenceSeconds: silence.Seconds()}
+	u = pushdapi.UpgradeStep{PID: s.cmd.Process.Pid, Connections: s.Shared.Counts.Open.Load(), SilenceSeconds: silence.Seconds()}
 	passes("old-took")
 	s.leave(func() { f.decide(leave) })
 	return u, nil
@@ -396,7 +396,7 @@ func (s *successor) handOver() error {
 	if s.Store != nil {
 		err = errors.Join(err, s.Store.HandOver(l))
 	}
-	return errors.Join(err, s.Shared.Closed.HandOver(l), s.rings.HandOver())
+	return errors.Join(err, s.Shared.Meters.Closed.HandOver(l), s.rings.HandOver())
 }
 
 // leave passes on the private connections one by one, closes the state on disk and sends the history. The slow
@@ -441,7 +441,7 @@ func (s *successor) leave(loops func()) {
 		talking.Unlock()
 		all.Go(func() { s.Private.Move(ctx) })
 		stopped.Wait()
-		_ = s.Shared.History.HandOver(func(record handover.Enc) error { // the successor states how far its history reaches
+		_ = s.Shared.Meters.History.HandOver(func(record handover.Enc) error { // the successor states how far its history reaches
 			talking.Lock()
 			defer talking.Unlock()
 			return s.talk.Say(handover.KindHistory, record)

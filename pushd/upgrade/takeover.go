@@ -167,7 +167,7 @@ func (p *Predecessor) readState(l *handover.Link, in *slab.Incoming) error {
 		case handover.KindWebhook:
 			err = p.c.Webhooks.TakeOver(record)
 		case handover.KindClosed:
-			err = p.c.Shared.Closed.TakeOver(record)
+			err = p.c.Shared.Meters.Closed.TakeOver(record)
 		case handover.KindRing, handover.KindRouter, handover.KindOrders, handover.KindGuest:
 			err = p.c.Shared.Router.TakeOver(k, record, in)
 		}
@@ -215,7 +215,7 @@ func (p *Predecessor) Finish(onFree func()) {
 		case handover.KindCaller:
 			p.takeCaller(p.talk, record)
 		case handover.KindHistory:
-			p.c.Shared.History.TakeOver(record)
+			p.c.Shared.Meters.History.TakeOver(record)
 		}
 	}
 }

@@ -127,7 +127,7 @@ func (s *Feeds) Turn(group bool, name []byte, there bool) {
 	}
 }
 
-// Uplink returns the function for conn.Shared.Uplink.
+// Uplink returns the function for conn.Shared.Uplink.Send.
 func (s *Feeds) Uplink() func(users []string, conn string, data, ref []byte) (string, error) {
 	return func(users []string, conn string, data, ref []byte) (code string, err error) {
 		f := s.Of(cmp.Or(users...))

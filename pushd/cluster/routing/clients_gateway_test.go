@@ -83,8 +83,11 @@ func newGateway(w *workload, p *routing.SimProcess) *gateway {
 	users := must(router.New(router.Config{Loops: 1, Messages: messages, Knobs: k.router, UsersMax: 1, Epoch: self.Epoch, Known: g.fleet.Known,
 		Nanos: clock.Now, Clock: func() uint32 { return reactor.MS(clock.Now()) }}))
 	users.Logs.SetPeers(g.fleet)
-	g.shared = &conn.Shared{Epoch: self.Epoch, Clock: clock, Router: users, Messages: messages, Receipts: receipt.NewTable(1024), Closed: stats.NewClosed(1),
-		Tracer: trace.New(), Knobs: k.conn, QueueKnobs: k.queue, RouterKnobs: k.router, Others: g.fleet, Inbox: g.inbox, DedupWindow: k.broker.DedupWindow.Get}
+	g.shared = conn.NewShared(conn.Core{Epoch: self.Epoch, Clock: clock, Router: users, Messages: messages, Knobs: k.conn, QueueKnobs: k.queue, RouterKnobs: k.router})
+	g.shared.Receipts = receipt.NewTable(1024)
+	g.shared.Meters = conn.Meters{Closed: stats.NewClosed(1), Tracer: trace.New()}
+	g.shared.Fleet = conn.Fleet{Others: g.fleet, DedupWindow: k.broker.DedupWindow.Get}
+	g.shared.Store.Inbox = g.inbox
 	g.loop = reactor.NewStepped(reactor.Config{Loops: 1, Clock: clock, Knobs: k.reactor})
 	g.table = must(session.NewTable(g.shared, g.loop.Loop, 64))
 	meter := transit.New(self.Name, self.Epoch, clock.Now)

@@ -136,7 +136,7 @@ func (p *Pool) FlushHistory(ctx context.Context) {
 
 // Clients returns the number of connections, without back ends and the node's own probe.
 func (p *Pool) Clients() int64 {
-	open := p.Shared.Open.Load() - p.Shared.BackEnds.Load()
+	open := p.Shared.Counts.Open.Load() - p.Shared.Counts.BackEnds.Load()
 	if p.ProbeUser != "" && p.Shared.Router.Knows([]byte(p.ProbeUser)) {
 		open--
 	}
@@ -155,7 +155,7 @@ func (p *Pool) Backlog() (messages int64) {
 // Drain asks all clients to leave, spread over window, and waits for as long as the stop can afford.
 func (p *Pool) Drain(ctx context.Context, window time.Duration) {
 	p.doAll(ctx, func(t *session.Table) { t.Drain(window) })
-	drain.AwaitClients(ctx, p.Shared.Open.Load)
+	drain.AwaitClients(ctx, p.Shared.Counts.Open.Load)
 }
 
 // doAll runs f on all loops at the same time, because each may be in a long turn. It waits until ctx is done at most.

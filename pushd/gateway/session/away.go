@@ -50,7 +50,7 @@ func (t *Table) SendAway(n int, notice time.Duration) (asked int) {
 
 // sayDrain asks a client to connect elsewhere, and says goodbye after a time.
 func (t *Table) sayDrain(slot uint32, c *conn.Conn, after time.Duration) {
-	urls := t.node.Dispatch.Away(t.node.Router.First(t.conns.Handle(slot), c.Users))
+	urls := t.node.Fleet.Dispatch.Away(t.node.Router.First(t.conns.Handle(slot), c.Users))
 	t.out.Event(slot, c, protocol.Drain{After: after, URLs: urls})
 	t.conns.Due(slot, conn.DueGoodbye, after)
 }

@@ -62,7 +62,7 @@ func nothingLeft(r *sessiontest.Rig, accepted uint64) {
 	}
 	r.Conns.Queues.Bin().Flush()
 	zero("slots", int64(r.Conns.Live()))
-	zero("node's connections", r.Node.Open.Load())
+	zero("node's connections", r.Node.Counts.Open.Load())
 	zero("buffers", r.Conns.Buffers.Used())
 	zero("queue nodes", int64(r.Conns.Queues.Nodes()))
 	zero("queued messages", r.Conns.Queues.Messages)

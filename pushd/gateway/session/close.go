@@ -61,7 +61,7 @@ func (t *Table) release(slot uint32, c *conn.Conn) {
 	t.heartbeat.Ended(slot, c)
 	closed := t.epitaph(slot, c, t.out.TakeEnding(slot))
 	if !c.Is(conn.FlagCheckUser) { // the test logins would displace the real clients
-		t.node.Closed.Add(closed)
+		t.node.Meters.Closed.Add(closed)
 	}
 	t.conns.CountClose(c, &closed)
 	if c.Is(conn.FlagTraced) {

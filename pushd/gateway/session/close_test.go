@@ -69,7 +69,7 @@ func TestClientSaysGoodbye(t *testing.T) {
 	bye := closeFrame(1001, "going away")
 	f([]byte{0x03, 0xe9}, bye[:4], bye[4:])
 	f([]byte{0x03, 0xe9}, bye[:len(bye)-1], bye[len(bye)-1:])
-	if n := r.Node.Closed.Totals()[push.CloseClient]; n != 5 {
+	if n := r.Node.Meters.Closed.Totals()[push.CloseClient]; n != 5 {
 		t.Errorf("%d closed by the client, want 5", n)
 	}
 }
@@ -86,7 +86,7 @@ func TestClientLeavesWithoutAWord(t *testing.T) {
 		f("closed", func(c *net.TCPConn) { c.Close() })
 		f("half closed", func(c *net.TCPConn) { _ = c.CloseWrite() })
 		f("reset", func(c *net.TCPConn) { _ = c.SetLinger(0); c.Close() })
-		if n := r.Node.Closed.Totals()[push.CloseGone]; int(n) != 3*(i+1) {
+		if n := r.Node.Meters.Closed.Totals()[push.CloseGone]; int(n) != 3*(i+1) {
 			t.Errorf("%s: %d gone, want %d", p, n, 3*(i+1))
 		}
 	}
@@ -137,7 +137,7 @@ func TestKick(t *testing.T) {
 		t.Errorf("told %q", rest)
 	}
 	r.Eventually("all closed", func() bool { return r.Table.Live() == 0 })
-	if n := r.Node.Closed.Totals()[push.CloseKicked]; n != 5 {
+	if n := r.Node.Meters.Closed.Totals()[push.CloseKicked]; n != 5 {
 		t.Errorf("%d kicked, want 5", n)
 	}
 }
@@ -177,7 +177,7 @@ func TestCloseWaitEndsAClientThatDoesNotAnswer(t *testing.T) {
 		r.Eventually(p.String()+" closed", func() bool { return r.Table.Live() == 0 })
 		c.Conn.Close()
 	}
-	if n := r.Node.Closed.Totals()[push.CloseKicked]; n != 4 {
+	if n := r.Node.Meters.Closed.Totals()[push.CloseKicked]; n != 4 {
 		t.Errorf("%d kicked, want 4", n)
 	}
 }
@@ -235,7 +235,7 @@ func TestDrain(t *testing.T) {
 		t.Errorf("told %q", rest)
 	}
 	r.Eventually("all closed", func() bool { return r.Table.Live() == 0 })
-	if n := r.Node.Closed.Totals()[push.CloseDrain]; n != 5 {
+	if n := r.Node.Meters.Closed.Totals()[push.CloseDrain]; n != 5 {
 		t.Errorf("%d drained, want 5", n)
 	}
 	if c, err := net.Dial("tcp", r.Addr); err == nil {

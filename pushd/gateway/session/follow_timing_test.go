@@ -16,7 +16,7 @@ func BenchmarkLogin(b *testing.B) {
 			for i := range n {
 				f.Groups = append(f.Groups, fmt.Sprint("group-", i))
 			}
-			r := sessiontest.StartWith(b, false, func(s *conn.Shared) { s.Inbox = f })
+			r := sessiontest.StartWith(b, false, func(s *conn.Shared) { s.Store.Inbox = f })
 			for i := 0; b.Loop(); i++ {
 				r.WS(fmt.Sprint("user=u", i)).Conn.Close()
 			}

@@ -35,8 +35,8 @@ func events(s *trace.Subscription, n int) (list []string) {
 
 func TestTraceOfAWatchedUser(t *testing.T) {
 	r := sessiontest.New(t)
-	sub := r.Node.Tracer.Watch("u")
-	other := r.Node.Tracer.Watch("nobody")
+	sub := r.Node.Meters.Tracer.Watch("u")
+	other := r.Node.Meters.Tracer.Watch("nobody")
 	r.WS("user=x") // not watched
 	c := r.WS("user=u")
 	r.Send("u", "123", slab.Meta{})
@@ -54,7 +54,7 @@ func TestTraceOfAWatchedUser(t *testing.T) {
 	sub.Close()
 	sub.Close()
 	other.Close()
-	if r.Node.Tracer.Active() {
+	if r.Node.Meters.Tracer.Active() {
 		t.Error("somebody still watches")
 	}
 }
@@ -62,7 +62,7 @@ func TestTraceOfAWatchedUser(t *testing.T) {
 func TestTraceMayBeginLaterAndLosesRatherThanWaits(t *testing.T) {
 	r := sessiontest.New(t)
 	c := r.WS("user=u")
-	sub := r.Node.Tracer.Watch("u")
+	sub := r.Node.Meters.Tracer.Watch("u")
 	defer sub.Close()
 	r.Do(func() { r.Table.SetTraced(r.Conns.Handle(1), true) })
 	n := cap(sub.C)
@@ -147,7 +147,7 @@ func TestBacklogAndSnapshotCountWhatWaits(t *testing.T) {
 	}
 	c.Reset()
 	r.Eventually("gone", func() bool { return r.Table.Backlog(0.5) == session.Backlog{} })
-	row := r.Node.Closed.List(push.CloseGone, 1)[0]
+	row := r.Node.Meters.Closed.List(push.CloseGone, 1)[0]
 	if row.Queued < 38 || row.User != "u" || row.Drops != uint64(s.Totals.DroppedTotal()) || row.Peak100 < 40 || row.In10 <= 0 ||
 		!strings.Contains(row.Detail, "reset") || row.Peer != c.LocalAddr().String() || row.Proto != "ws" {
 		t.Errorf("closed row %+v", row)

@@ -49,16 +49,16 @@ func (t *Table) sharedLabels(slot uint32, c *conn.Conn) pushdapi.Labels {
 	client := t.conns.Client(slot)
 	networks := [push.NetworkCount]string{push.NetworkWifi: "wifi", push.NetworkCellular: "cellular", push.NetworkOther: "other"}
 	l := pushdapi.Labels{App: t.conns.AppName(c), Protocol: c.Proto().String(), Network: networks[client.Network], Client: client.Name}
-	if c.Queue.Dialect && t.node.Dialect != nil {
-		l.Protocol = t.node.Dialect.Name()
+	if c.Queue.Dialect && t.node.Access.Dialect != nil {
+		l.Protocol = t.node.Access.Dialect.Name()
 	}
 	return l
 }
 
 func (t *Table) labels(slot uint32, c *conn.Conn) pushdapi.Labels {
 	l := t.sharedLabels(slot, c)
-	if c.Queue.Dialect && t.node.Dialect != nil {
-		l.SocketID = t.node.Dialect.SocketID(t.conns.DialectID(slot, c))
+	if c.Queue.Dialect && t.node.Access.Dialect != nil {
+		l.SocketID = t.node.Access.Dialect.SocketID(t.conns.DialectID(slot, c))
 	}
 	return l
 }

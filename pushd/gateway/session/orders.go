@@ -82,7 +82,7 @@ func (t *Table) MailCame() { t.positions.Stored().StoreOpened() }
 // Only its loop may call it.
 func (t *Table) RefetchMail() { t.positions.Stored().Refetch() }
 
-// RelayoutMail applies a change of Shared.Layout. Only its loop may call it.
+// RelayoutMail applies a change of conn.Store.Layout. Only its loop may call it.
 func (t *Table) RelayoutMail() { t.positions.Stored().Relayout() }
 
 // RewindMail moves the connections that have passed a position back to it, because the store

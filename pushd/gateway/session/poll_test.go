@@ -40,7 +40,7 @@ func TestPollWaitsAnswersAndGoesOn(t *testing.T) {
 		t.Errorf("after the last answer: %q", rest)
 	}
 	r.Eventually("closed", r.Closed(push.ClosePollDone))
-	if rows := r.Node.Closed.List(push.CloseNone, 0); len(rows) != 1 || rows[0].Delivered != 4 {
+	if rows := r.Node.Meters.Closed.List(push.CloseNone, 0); len(rows) != 1 || rows[0].Delivered != 4 {
 		t.Errorf("closed: %+v", rows)
 	}
 }
@@ -93,7 +93,7 @@ func TestPollClientThatLeavesWhileWaitingIsGone(t *testing.T) {
 	c.ExpectAnswer(1)
 	c.Close() // it has its answer
 	r.Eventually("done", r.Closed(push.ClosePollDone))
-	if n := len(r.Node.Closed.List(push.CloseNone, 0)); n != 2 {
+	if n := len(r.Node.Meters.Closed.List(push.CloseNone, 0)); n != 2 {
 		t.Errorf("%d closed, want 2", n)
 	}
 }
@@ -127,7 +127,7 @@ func TestTooMuchPipelinedIsRefused(t *testing.T) {
 // those of the next session.
 func TestKeptConnectionForgetsTheLastSession(t *testing.T) {
 	t.Parallel()
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Verifier = sessiontest.Tokens{} })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Access.Verifier = sessiontest.Tokens{} })
 	c := r.Raw()
 	c.Ask("token=boss&poll=1") // may log in anybody
 	c.Answer()

@@ -92,7 +92,7 @@ func (silentOthers) Announce(_, _ []string, _ func(bool)) bool { return false }
 // The client may have had the message on the node that it comes from. It must get neither
 // a gap nor that message, and keep its position.
 func TestUpgradeDoesNotRepeatMessagesToMovingClient(t *testing.T) {
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Others = silentOthers{} })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Fleet.Others = silentOthers{} })
 	c := r.Raw().Upgrade("user=ann&resume=1&last=other-7")
 	r.Send("ann", `"late copy"`, slab.Meta{})
 	r.Do(r.Table.Quiesce)

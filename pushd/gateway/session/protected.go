@@ -11,7 +11,7 @@ import (
 func (t *Table) CloseUnauthorized() {
 	for slot := uint32(1); slot < t.conns.High(); slot++ {
 		c := t.conns.Conn(slot)
-		if c.State() != conn.StateOpen || !t.node.Anonymous(c) {
+		if c.State() != conn.StateOpen || !t.node.Access.Anonymous(c) {
 			continue
 		}
 		if err := t.members.CheckNames(slot, c); err != nil {

@@ -58,20 +58,20 @@ func NewTable(node *conn.Shared, loop *reactor.Loop, capacity int) (*Table, erro
 		return nil, err
 	}
 	t.conns = r
-	t.instruments = instrument.New(r, t.groups)
-	t.out = output.New(r, t.groups, t.instruments)
-	t.heartbeat = heartbeat.New(r, t.out)
-	t.positions, err = position.New(r, t.out, t.groups, t.instruments.History)
+	t.instruments = instrument.New(r, &node.Meters, t.groups)
+	t.out = output.New(r, node.Access.Dialect, &node.Meters.CheckDelivered, t.groups, t.instruments)
+	t.heartbeat = heartbeat.New(r, &node.Networks, t.out)
+	t.positions, err = position.New(r, &node.Store, &node.Access, node.Fleet, t.out, t.groups, t.instruments.History)
 	if err != nil {
 		return nil, err
 	}
-	t.rooms = rooms.New(r, t.out)
-	t.delivery = delivery.New(r, t.out, t.groups, t.positions, t.rooms, t.instruments.History)
+	t.rooms = rooms.New(r, node.Store.Inbox, t.out)
+	t.delivery = delivery.New(r, node.Receipts, t.out, t.groups, t.positions, t.rooms, t.instruments.History)
 	t.positions.Logs().AfterGap(func(slot uint32, group string) { t.rooms.SendLast(slot, group, rooms.LastIfAny) })
-	t.members = members.New(r, t.groups, t.positions, t.rooms)
-	t.relay = relay.New(r, t.out, t.afterAPIRequest)
-	t.handshakes = handshake.New(r, t.out, t.members, t.positions, t.heartbeat, t.relay, t.instruments, t.reparse)
-	t.in = input.New(r, t.out, t.handshakes, t.members, t.rooms, t.positions, t.heartbeat, t.relay, t.instruments)
+	t.members = members.New(r, &node.Access, node.Doubt, t.groups, t.positions, t.rooms)
+	t.relay = relay.New(r, node.Bridge, t.out, t.afterAPIRequest)
+	t.handshakes = handshake.New(r, node, t.out, t.members, t.positions, t.heartbeat, t.relay, t.instruments, t.reparse)
+	t.in = input.New(r, node, t.out, t.handshakes, t.members, t.rooms, t.positions, t.heartbeat, t.relay, t.instruments)
 	t.positions.Attach(t.joinFollowed, t.delivery.FanningOut)
 	r.Queues.OnDrop = t.dropped
 	return t, nil

@@ -24,9 +24,9 @@ func (c *Conns) Forget(ctx context.Context, user string) error {
 		}
 	}
 	shared.Router.Erase(user)
-	shared.History.Erase(ctx, user)
-	shared.Closed.Erase(user)
-	shared.Traffic.Erase(user)
+	shared.Meters.History.Erase(ctx, user)
+	shared.Meters.Closed.Erase(user)
+	shared.Meters.Traffic.Erase(user)
 	return nil
 }
 

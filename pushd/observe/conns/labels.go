@@ -30,7 +30,7 @@ func (c *Conns) census(ctx context.Context, q stats.Query, srcs []stats.Source) 
 
 // BySocketID returns the connection of a dialect's client, or ErrNotFound.
 func (c *Conns) BySocketID(ctx context.Context, socketID string) (push.Handle, error) {
-	dialect := c.Loops.Shared.Dialect
+	dialect := c.Loops.Shared.Access.Dialect
 	if dialect == nil {
 		return 0, ErrNotFound
 	}

@@ -31,7 +31,7 @@ func (c *Conns) watchPublishers(more int) {
 
 // published shows a message to whoever watches its user.
 func (c *Conns) published(user []byte, m *message.Message, hop broker.Hop, o message.Outcome, dropped push.DropReason) {
-	name, tracer := string(user), c.Loops.Shared.Tracer
+	name, tracer := string(user), c.Loops.Shared.Meters.Tracer
 	if !tracer.Watched(name) {
 		return
 	}
@@ -58,7 +58,7 @@ func (c *Conns) published(user []byte, m *message.Message, hop broker.Hop, o mes
 // Trace calls emit for what happens to a user until ctx is done or emit returns
 // an error.
 func (c *Conns) Trace(ctx context.Context, user string, emit func(pushdapi.TraceEvent) error) error {
-	sub := c.Loops.Shared.Tracer.Watch(user)
+	sub := c.Loops.Shared.Meters.Tracer.Watch(user)
 	defer sub.Close()
 	c.watchPublishers(1)
 	defer c.watchPublishers(-1)

@@ -241,18 +241,18 @@ func (w *watcher) sum(first, last *edge) {
 
 func (c *Conns) storeProgress(user string) *pushdapi.WatchedStore {
 	node := c.Loops.Shared
-	if user == "" || node.Inbox == nil || !node.Inbox.Keeps() {
+	if user == "" || node.Store.Inbox == nil || !node.Store.Inbox.Keeps() {
 		return nil
 	}
-	position := node.Inbox.Last()
-	if node.Layout != nil {
-		layout := node.Layout()
+	position := node.Store.Inbox.Last()
+	if node.Store.Layout != nil {
+		layout := node.Store.Layout()
 		position = layout.Reader(layout.ShardOf(user)).Last()
 	}
 	if position == 0 {
 		return nil
 	}
-	return &pushdapi.WatchedStore{Position: position, Follows: node.Inbox.Follows(user)}
+	return &pushdapi.WatchedStore{Position: position, Follows: node.Store.Inbox.Follows(user)}
 }
 
 func count(by *map[string]uint64, r push.DropReason, n uint64) {

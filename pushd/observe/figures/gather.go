@@ -134,7 +134,7 @@ func (l *Loops) total(s *Sample, t *stats.Totals) {
 	pushdapi.TotalCounters.Add(&s.Totals, &c.Totals)
 	s.Totals.DeadSeconds = float64(t.DeadMS) / 1e3
 	s.StreamBusyPercent = 100 * c.StreamBusy
-	s.CheckPublished, s.CheckDelivered = c.Probes, l.Shared.CheckDelivered.Load()
+	s.CheckPublished, s.CheckDelivered = c.Probes, l.Shared.Meters.CheckDelivered.Load()
 	s.Unheard = c.Unheard
 	s.DroppedBy, s.ClosedBy = t.DroppedBy(), t.ClosedBy()
 	s.Queued.Messages, s.Queued.Bytes = t.Queued, t.QueuedBytes

@@ -2,7 +2,6 @@ package conn
 
 import (
 	"net/netip"
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -66,30 +65,16 @@ func (b bits) clear(i uint32) { b[i/64] &^= 1 << (i % 64) }
 // countPeer counts a connection for its address, until uncountPeer.
 func (r *Records) countPeer(slot uint32, c *Conn) {
 	if r.node.Knobs.AddressMax.Get() > 0 {
-		r.node.Addresses.add(r.PeerOf(c).Addr(), 1)
+		r.counts.Addresses.add(r.PeerOf(c).Addr(), 1)
 		r.sited.set(slot)
 	}
 }
 
 func (r *Records) uncountPeer(slot uint32, c *Conn) {
 	if r.sited.has(slot) {
-		r.node.Addresses.add(r.PeerOf(c).Addr(), -1)
+		r.counts.Addresses.add(r.PeerOf(c).Addr(), -1)
 		r.sited.clear(slot)
 	}
-}
-
-// Denied tells whether the operator wants no clients of an address.
-func (s *Shared) Denied(a netip.Addr) bool {
-	allow, longAllow := s.Knobs.Allow.Get(), s.Allow.Get()
-	allowed := len(allow)+len(longAllow) == 0 || within(allow, a) || longAllow.Contains(a)
-	return (!allowed || within(s.Knobs.Deny.Get(), a) || s.Deny.Get().Contains(a)) && !s.Trusted(a)
-}
-
-// Trusted reports whether an address is in proxy_trusted.
-func (s *Shared) Trusted(a netip.Addr) bool { return within(s.ProxyTrusted, a) }
-
-func within(networks []netip.Prefix, a netip.Addr) bool {
-	return slices.ContainsFunc(networks, func(p netip.Prefix) bool { return p.Contains(a.Unmap().WithZone("")) })
 }
 
 // SetPeer replaces the address of a client, and counts it for conns.address_max.

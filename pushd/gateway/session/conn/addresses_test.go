@@ -27,7 +27,7 @@ func TestConnectionsOfAnAddressAreBounded(t *testing.T) {
 		c.Reset()
 	}
 	r.Eventually("all gone", func() bool { return r.Table.Live() == 0 })
-	if n := r.Node.Addresses.Len(); n != 0 {
+	if n := r.Node.Counts.Addresses.Len(); n != 0 {
 		t.Errorf("%d addresses left", n)
 	}
 }

@@ -50,7 +50,7 @@ const (
 	FlagOffersDeflate                  // the client has offered it; a shadow may accept an offer that this node declined
 	FlagFresh                          // the session has begun in this process, and continues no earlier session
 	FlagGuest                          // the client has no user, and may only read public groups
-	FlagBackEnd                        // the last request was for the API; see Shared.BackEnds
+	FlagBackEnd                        // the last request was for the API; see Counts.BackEnds
 	FlagRelayed                        // package relay has the current request
 	FlagListenerCheck                  // a node is checking the listener; see OpenCheck
 	FlagCheckUser                      // the client is pushctl check, which reaches only its own user

@@ -94,7 +94,7 @@ func (r *Records) TakeOver(d *handover.Conn, fd int) error {
 	r.Cols.SetDrops(slot, d.Drops)
 	r.Cols.SetRTT(slot, d.RTT)
 	r.Totals.Open[c.proto]++
-	r.node.Open.Add(1)
+	r.counts.Open.Add(1)
 	r.SetState(slot, state)
 	return nil
 }

@@ -1,8 +1,6 @@
 package conn
 
-import (
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-)
+import "github.com/pushfleet/pushfleet/internal/pushdapi"
 
 // Hurt is a way in which an open connection is not served.
 type Hurt uint8
@@ -41,5 +39,5 @@ func (r *Records) CountHurt(slot uint32, kind Hurt, reason string) {
 	}
 	h.bits[word] |= bit
 	request := [hurtKinds]string{pushdapi.RequestDeliver, pushdapi.RequestDelay, pushdapi.RequestLate}[kind]
-	r.node.Outcomes.Failed(request, r.AppName(c), reason, r.sessionClient(slot, c))
+	r.outcomes.Failed(request, r.AppName(c), reason, r.sessionClient(slot, c))
 }

@@ -9,7 +9,7 @@ import (
 )
 
 // Open gives an accepted socket a slot, or returns false if none is free. The caller has counted the socket in
-// Shared.Open.
+// Counts.Open.
 func (r *Records) Open(fd int, peer netip.AddrPort, state State) (slot uint32, ok bool) {
 	slot, ok = r.slots.Take()
 	if !ok {
@@ -57,10 +57,10 @@ func (r *Records) SetBackEnd(c *Conn, is bool) {
 	case is == c.Is(FlagBackEnd):
 	case is:
 		c.Set(FlagBackEnd)
-		r.node.BackEnds.Add(1)
+		r.counts.BackEnds.Add(1)
 	default:
 		c.Clear(FlagBackEnd)
-		r.node.BackEnds.Add(-1)
+		r.counts.BackEnds.Add(-1)
 	}
 }
 
@@ -108,7 +108,7 @@ func (r *Records) detach(slot uint32, c *Conn) {
 		return
 	}
 	r.Totals.Open[c.proto]--
-	r.node.Open.Add(-1)
+	r.counts.Open.Add(-1)
 }
 
 // Reset clears a record and its elements in all columns. Only the generation stays.

@@ -21,10 +21,10 @@ func (r *Records) CountOutcome(slot uint32, c *Conn, request, refusal, detail st
 		return
 	}
 	if refusal != "" {
-		r.node.Outcomes.Refused(request, r.AppName(c), refusal, r.outcomeClient(slot, c, detail))
+		r.outcomes.Refused(request, r.AppName(c), refusal, r.outcomeClient(slot, c, detail))
 		return
 	}
-	r.node.Outcomes.Succeeded(request, r.AppName(c))
+	r.outcomes.Succeeded(request, r.AppName(c))
 }
 
 // CountConnect counts a successful connect.
@@ -37,9 +37,9 @@ func (r *Records) CountConnect(slot uint32, c *Conn) {
 	if push.IsTestUser(client.User) {
 		return
 	}
-	r.node.Outcomes.Admitted(client.Addr, client.User)
+	r.outcomes.Admitted(client.Addr, client.User)
 	if time.Duration(r.NowMS-c.Opened())*time.Millisecond > slowLogin {
-		r.node.Outcomes.Failed(pushdapi.RequestSlowLogin, r.AppName(c), "slow", client)
+		r.outcomes.Failed(pushdapi.RequestSlowLogin, r.AppName(c), "slow", client)
 	}
 }
 
@@ -71,13 +71,13 @@ func (r *Records) CountResult(slot uint32, c *Conn, request, code string, err er
 
 // CountJoinFailure counts a group that a token or a back end has assigned, and that the connection cannot join.
 func (r *Records) CountJoinFailure(slot uint32, c *Conn, err error) {
-	r.node.Outcomes.Failed(pushdapi.RequestSubscribe, r.AppName(c), "group", r.outcomeClient(slot, c, err.Error()))
+	r.outcomes.Failed(pushdapi.RequestSubscribe, r.AppName(c), "group", r.outcomeClient(slot, c, err.Error()))
 }
 
 // CountGap counts a client that has certainly missed messages and cannot get them. source says what lacks them.
 func (r *Records) CountGap(slot uint32, c *Conn, source string) {
 	if !c.Is(FlagCheckUser) {
-		r.node.Outcomes.Failed(pushdapi.RequestResume, r.AppName(c), source, r.outcomeClient(slot, c, ""))
+		r.outcomes.Failed(pushdapi.RequestResume, r.AppName(c), source, r.outcomeClient(slot, c, ""))
 	}
 }
 
@@ -99,11 +99,11 @@ func (r *Records) CountClose(c *Conn, closed *stats.ClosedConn) {
 	client := outcome.Client{Addr: closed.Peer.Addr(), User: closed.User, Detail: closed.Detail}
 	switch {
 	case c.Why == push.CloseProxy:
-		r.node.Outcomes.Refused(pushdapi.RequestBlocked, "", c.Why.String(), client)
+		r.outcomes.Refused(pushdapi.RequestBlocked, "", c.Why.String(), client)
 	case c.Why == push.CloseHandshakeTimeout || c.Why == push.CloseHandshakePressure || c.Why == push.CloseTLS:
-		r.node.Outcomes.Refused(pushdapi.RequestInvalid, "", c.Why.String(), client)
+		r.outcomes.Refused(pushdapi.RequestInvalid, "", c.Why.String(), client)
 	case c.Why == push.CloseGone && c.Proto() == push.ProtoNone && closed.Age > slowLogin:
-		r.node.Outcomes.Failed(pushdapi.RequestSlowLogin, "", "abandoned", client)
+		r.outcomes.Failed(pushdapi.RequestSlowLogin, "", "abandoned", client)
 	case closed.User == "" && c.Queue.App == 0: // it never had a session
 	case c.Why == push.CloseDrain || c.Is(FlagCheckUser):
 	case c.Protocol().Polled && (c.Why == push.ClosePollDone || c.Why == push.CloseGone):
@@ -114,7 +114,7 @@ func (r *Records) CountClose(c *Conn, closed *stats.ClosedConn) {
 
 func (r *Records) countSessionEnd(c *Conn, closed *stats.ClosedConn, client outcome.Client) {
 	if !c.Protocol().Polled && (closed.Age < shortVisit || closed.Age < shortSession && c.Why != push.CloseClient) {
-		r.node.Outcomes.ShortSession(r.AppName(c), c.Why.String(), client)
+		r.outcomes.ShortSession(r.AppName(c), c.Why.String(), client)
 	}
 	if c.Why == push.CloseClient {
 		return
@@ -122,5 +122,5 @@ func (r *Records) countSessionEnd(c *Conn, closed *stats.ClosedConn, client outc
 	if client.User == "" { // it counts as the same client if it gets its slot again
 		client.User, client.Anonymous = strconv.Itoa(int(closed.Handle.Slot())), true
 	}
-	r.node.Outcomes.Failed(pushdapi.RequestClose, r.AppName(c), c.Why.String(), client)
+	r.outcomes.Failed(pushdapi.RequestClose, r.AppName(c), c.Why.String(), client)
 }

@@ -4,33 +4,42 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 )
 
+// Access decides who a client is, and which names need authorization.
+type Access struct {
+	Verifier auth.Verifier    // nil if clients name themselves
+	Dialect  protocol.Dialect // nil if clients speak only the native protocol
+
+	publicGroups *knob.List[string]
+}
+
 // Anonymous reports whether nothing has authenticated a connection: it is a guest, or speaks the native protocol under
 // --auth none.
-func (s *Shared) Anonymous(c *Conn) bool {
-	return c.Is(FlagGuest) || s.Verifier == nil && !c.Queue.Dialect
+func (a *Access) Anonymous(c *Conn) bool {
+	return c.Is(FlagGuest) || a.Verifier == nil && !c.Queue.Dialect
 }
 
 // IsPublic reports whether anybody may read a group. A pattern does not open a group that the dialect protects.
-func (s *Shared) IsPublic(group string) bool {
-	return auth.MayBind(slices.Values(s.Knobs.PublicGroups.Get()), group) && (s.Dialect == nil || !s.Dialect.Protects(protocol.UseJoin, group))
+func (a *Access) IsPublic(group string) bool {
+	return auth.MayBind(slices.Values(a.publicGroups.Get()), group) && (a.Dialect == nil || !a.Dialect.Protects(protocol.UseJoin, group))
 }
 
 // CheckProtected returns an error if a connection is anonymous, and this use of one of the names needs authorization.
-func (s *Shared) CheckProtected(c *Conn, use protocol.Use, names ...string) error {
+func (a *Access) CheckProtected(c *Conn, use protocol.Use, names ...string) error {
 	for _, name := range names {
-		if c.Is(FlagGuest) && (use != protocol.UseJoin || !s.IsPublic(name)) {
+		if c.Is(FlagGuest) && (use != protocol.UseJoin || !a.IsPublic(name)) {
 			return fmt.Errorf("a guest cannot %s %q, because guests may only read the groups in groups.public: connect with a token", use, name)
 		}
 	}
-	if s.Dialect == nil || !s.Anonymous(c) {
+	if a.Dialect == nil || !a.Anonymous(c) {
 		return nil
 	}
 	for _, name := range names {
-		if s.Dialect.Protects(use, name) {
+		if a.Dialect.Protects(use, name) {
 			return fmt.Errorf("a client without a token cannot %s %q, because its application requires authorization: run the node with --auth jwt, and send a token", use, name)
 		}
 	}
@@ -38,6 +47,6 @@ func (s *Shared) CheckProtected(c *Conn, use protocol.Use, names ...string) erro
 }
 
 // HasHistory reports whether the members of a group may read all its stored messages.
-func (s *Shared) HasHistory(group string) bool {
-	return auth.MayBind(slices.Values(s.Knobs.HistoryGroups.Get()), group)
+func (c *Core) HasHistory(group string) bool {
+	return auth.MayBind(slices.Values(c.Knobs.HistoryGroups.Get()), group)
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/meter/outcome"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 )
 
@@ -31,7 +32,9 @@ type Records struct {
 
 	checks   map[uint32]string // the test messages of open listener checks, by slot
 	hurt     [hurtKinds]hurtSlots
-	node     *Shared
+	node     *Core
+	counts   *Counts
+	outcomes *outcome.Meter
 	mapping  *slab.Mapping
 	conns    []Conn
 	columns  []column
@@ -40,7 +43,7 @@ type Records struct {
 	wheel    wheel
 	dirty    []uint32          // slots to write to at the end of the loop iteration
 	profiles map[uint32][]byte // by slot; see SetProfile
-	sited    bits              // slots that are counted in Shared.Addresses
+	sited    bits              // slots that are counted in Counts.Addresses
 	clients  clients
 	scratch  []byte
 	tcp      unix.TCPInfo
@@ -63,7 +66,7 @@ const connSpace = 512
 
 // New reserves address space for the connections of a loop. decrypted and failed are Plain and End of tlsconn.Config.
 func New(node *Shared, loop *reactor.Loop, capacity int, decrypted func(uint32, []byte) bool, failed func(uint32, push.CloseReason, string)) (*Records, error) {
-	r := &Records{node: node, Loop: loop, scratch: make([]byte, 0, 4<<10)}
+	r := &Records{node: &node.Core, counts: &node.Counts, outcomes: &node.Meters.Outcomes, Loop: loop, scratch: make([]byte, 0, 4<<10)}
 	n := int64(capacity) + 1 // slot 0 means no connection
 	err := r.mapColumns(n)
 	if err != nil {
@@ -92,8 +95,8 @@ func New(node *Shared, loop *reactor.Loop, capacity int, decrypted func(uint32, 
 	return r, nil
 }
 
-// Node returns the services that all loops share.
-func (r *Records) Node() *Shared { return r.node }
+// Node returns what all parts of all loops share.
+func (r *Records) Node() *Core { return r.node }
 
 // Conn returns the record in a slot, which may be free.
 func (r *Records) Conn(slot uint32) *Conn { return &r.conns[slot] }

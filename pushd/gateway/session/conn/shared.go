@@ -1,18 +1,14 @@
 package conn
 
 import (
-	"net/netip"
 	"sync/atomic"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/netlist"
 	"github.com/pushfleet/pushfleet/internal/origin"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
-	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/bridge"
 	"github.com/pushfleet/pushfleet/pushd/gateway/dispatch"
-	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
@@ -29,64 +25,103 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
-// Shared is what the tables of a node have in common. All of it is static
-// after construction or safe for concurrent use.
+// Shared is what the loops of a node have in common, by job. A part of a session keeps Core, and only those jobs that
+// it uses. Everything is constant once the loops exist, or safe for concurrent use.
 type Shared struct {
-	Node           push.NodeID
-	Epoch          string
-	Clock          *reactor.Clock
-	Router         *router.Router
-	Messages       *slab.Messages
-	Receipts       *receipt.Table
-	Closed         *stats.Closed
-	Tracer         *trace.Tracer
-	Checks         ExpectedChecks
-	CheckDelivered atomic.Uint64 // messages written to the connections of pushctl check
-	Outcomes       outcome.Meter
-	History        *history.Log   // nil: none is kept
-	Traffic        *traffic.Meter // nil: closed connections are not ranked
-	Verifier       auth.Verifier  // nil: clients name themselves
-	TokenCookie    string         // the cookie that may hold a token; "" for none
-	ProxyTrusted   []netip.Prefix
-	AllowOrigins   origin.List
-	Shadow         bool // only clients of a tee come in
-	Knobs          Knobs
-	QueueKnobs     queue.Knobs
-	RouterKnobs    router.Knobs
-	Tap            *tap.Tap             // nil: nothing is mirrored
-	TLS            *tlsconn.Server      // nil: no client speaks it
-	Open           atomic.Int64         // connections of the node, handshakes included
-	BackEnds       atomic.Int64         // the part of Open that uses the API, which a drain does not wait for
-	Others         Others               // nil: there are no other nodes
-	Inbox          Inbox                // nil: class stored is a policy of queues only
-	Layout         func() store.Layout  // of the store's shards, as of now; nil stands for one shard with all messages
-	Dispatch       *dispatch.Dispatcher // nil: no node is named to clients
-	Apps           apps.Set
-	Dialect        protocol.Dialect // nil: clients speak only the native protocol
-	Bridge         *bridge.Bridge   // nil: the client listeners serve no API
-	// DedupWindow returns the knob dedup.window; nil if there are no other nodes.
-	DedupWindow func() time.Duration
-	// ExpectsStore reports whether the fleet may have a store that Inbox has not found yet. It may be nil.
-	ExpectsStore func() bool
-	// StoreWait is how long logins wait for a new process to open the store.
-	StoreWait time.Duration
-	// ProxiedAt is when the last client came through a proxy while Verifier is nil, in ns of Clock; 0 for never.
-	ProxiedAt atomic.Int64
-	// Doubt has Table.Doubt called for a connection of any loop, and does not wait; or nil.
+	Core
+	Counts   Counts
+	Networks Networks
+	Access   Access
+	Logins   Logins
+	Store    Store
+	Fleet    Fleet
+	Uplink   Uplink
+	Meters   Meters
+	Checks   ExpectedChecks
+	Receipts *receipt.Table
+	TLS      *tlsconn.Server // nil without a TLS listener
+	Bridge   *bridge.Bridge  // nil if the client listeners serve no API
+	// Doubt calls Table.Doubt for a connection of any loop, and does not wait. It may be nil.
 	Doubt func(push.Handle)
-	// Allow and Deny add to the knobs conns.allow and conns.deny.
-	Allow, Deny netlist.Current
-	// HasUplink reports whether Uplink has any back end now; nil means that it always has.
-	HasUplink func() bool
-	// Uplink takes what a client sends to the back end, or refuses it with a code for the
-	// client; it must not wait. nil: there is none.
-	Uplink    func(users []string, conn string, data, ref []byte) (code string, err error)
+}
+
+// NewShared returns the state of a node without authentication, store, peers or meters.
+func NewShared(core Core) *Shared {
+	return &Shared{
+		Core:     core,
+		Networks: Networks{allowKnob: core.Knobs.Allow, denyKnob: core.Knobs.Deny},
+		Access:   Access{publicGroups: core.Knobs.PublicGroups},
+	}
+}
+
+// Core is what every part of a session may use.
+type Core struct {
+	Node        push.NodeID
+	Epoch       string
+	Clock       *reactor.Clock
+	Router      *router.Router
+	Messages    *slab.Messages
+	Apps        apps.Set
+	Knobs       Knobs
+	QueueKnobs  queue.Knobs
+	RouterKnobs router.Knobs
+}
+
+// Counts are the numbers of the node's connections.
+type Counts struct {
+	Open      atomic.Int64 // includes handshakes
+	BackEnds  atomic.Int64 // the part of Open that uses the API, which a drain does not wait for
 	Addresses addresses
 }
 
-// HasStore reports whether the fleet has a store, even if this node has not reached it yet.
-func (s *Shared) HasStore() bool {
-	return s.Inbox != nil && (s.Inbox.Keeps() || s.ExpectsStore != nil && s.ExpectsStore())
+// Logins are the rules for a client's first request.
+type Logins struct {
+	TokenCookie  string // the cookie that may hold a token, or ""
+	AllowOrigins origin.List
+	Shadow       bool // only the clients of a tee are admitted
+	// ProxiedAt is when the last client came through a proxy while Access.Verifier is nil, in ns of Clock; 0 for never.
+	ProxiedAt atomic.Int64
+}
+
+// Fleet is the rest of the fleet.
+type Fleet struct {
+	Others      Others               // nil if the node stands alone
+	DedupWindow func() time.Duration // the knob dedup.window; nil if the node stands alone
+	Dispatch    *dispatch.Dispatcher // nil if no node is named to clients
+}
+
+// Uplink passes the messages of clients to the back end.
+type Uplink struct {
+	// Available reports whether there is a back end now. If it is nil, Send must not be called.
+	Available func() bool
+	// Send takes a message, or refuses it with a code for the client. It must not wait.
+	Send func(users []string, conn string, data, ref []byte) (code string, err error)
+}
+
+// Meters record what happens to the connections.
+type Meters struct {
+	Closed         *stats.Closed
+	Tracer         *trace.Tracer
+	Outcomes       outcome.Meter
+	History        *history.Log   // nil if none is kept
+	Traffic        *traffic.Meter // nil if closed connections are not ranked
+	Tap            *tap.Tap       // nil if nothing is mirrored
+	CheckDelivered atomic.Uint64  // messages written to the connections of pushctl check
+}
+
+// Store is the node's access to stored messages.
+type Store struct {
+	Inbox  Inbox               // if it is nil, the class stored is only a policy of queues
+	Layout func() store.Layout // of the shards, as of now; nil stands for one shard with all messages
+	// Expected reports whether the fleet may have a store that Inbox has not found yet. It may be nil.
+	Expected func() bool
+	// OpenWait is how long logins wait for a new process to open the store.
+	OpenWait time.Duration
+}
+
+// Exists reports whether the fleet has a store, even if this node has not reached it yet.
+func (s *Store) Exists() bool {
+	return s.Inbox != nil && (s.Inbox.Keeps() || s.Expected != nil && s.Expected())
 }
 
 // Inbox is the node's store, which may be away. Its methods must not wait.

@@ -17,7 +17,8 @@ import (
 // Delivery passes the items of the loop queue to their receivers.
 type Delivery struct {
 	conns     *conn.Records
-	node      *conn.Shared
+	node      *conn.Core
+	receipts  *receipt.Table
 	loop      *reactor.Loop
 	queues    *queue.Set
 	out       *output.Writer
@@ -35,9 +36,9 @@ type Delivery struct {
 }
 
 // New returns the delivery of a loop.
-func New(r *conn.Records, out *output.Writer, groups *router.Members, positions *position.Tracker, features *rooms.Set, record *instrument.History) *Delivery {
+func New(r *conn.Records, receipts *receipt.Table, out *output.Writer, groups *router.Members, positions *position.Tracker, features *rooms.Set, record *instrument.History) *Delivery {
 	return &Delivery{
-		conns: r, node: r.Node(), loop: r.Loop, queues: r.Queues,
+		conns: r, node: r.Node(), receipts: receipts, loop: r.Loop, queues: r.Queues,
 		out: out, groups: groups, positions: positions, rooms: features, history: record,
 		underWay: map[uint32]bool{},
 	}
@@ -97,7 +98,7 @@ func (d *Delivery) settled(id uint32, r push.DropReason) {
 		return
 	}
 	if r == output.LeftOut {
-		d.node.Receipts.Finish(id, 1)
+		d.receipts.Finish(id, 1)
 		return
 	}
 	if s := &d.settle; s.id != id || s.reason != r {
@@ -111,7 +112,7 @@ func (d *Delivery) settled(id uint32, r push.DropReason) {
 // FlushSettled reports the summed outcomes to their receipt.
 func (d *Delivery) FlushSettled() {
 	if d.settle.n > 0 {
-		d.node.Receipts.Settle(d.settle.id, d.settle.reason, d.settle.n)
+		d.receipts.Settle(d.settle.id, d.settle.reason, d.settle.n)
 	}
 	d.settle = settling{}
 }

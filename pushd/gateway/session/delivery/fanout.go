@@ -91,7 +91,7 @@ func (d *Delivery) orderFanOut(f *fanOut, tag grouplog.Tag) bool {
 	}
 	step := log.Walk(d.loop.Index, tag)
 	if step.Late && f.receipt != 0 {
-		d.node.Receipts.Count(f.receipt, push.DropNone, d.groups.Size(f.group))
+		d.receipts.Count(f.receipt, push.DropNone, d.groups.Size(f.group))
 		// The publisher must wait for the fan-out, or its next message could overtake this one.
 		i := slices.IndexFunc(d.fanOuts, func(o fanOut) bool { return o.group == f.group && o.index == step.Index && o.late == 0 })
 		if i >= 0 {
@@ -176,9 +176,9 @@ func (d *Delivery) endFanOut(f *fanOut) {
 		d.queues.Bin().Release(f.msg)
 	}
 	if f.receipt != 0 {
-		d.node.Receipts.Finish(f.receipt, 1)
+		d.receipts.Finish(f.receipt, 1)
 	}
-	d.node.Receipts.Finish(f.late, 1)
+	d.receipts.Finish(f.late, 1)
 }
 
 func (d *Delivery) step(f *fanOut, slice int) (served int, done bool) {
@@ -242,12 +242,12 @@ func (d *Delivery) step(f *fanOut, slice int) (served int, done bool) {
 	}
 	f.queued += became[push.DropNone]
 	if f.receipt != 0 && kept > 0 {
-		d.node.Receipts.Count(f.receipt, receipt.Kept, kept)
+		d.receipts.Count(f.receipt, receipt.Kept, kept)
 	}
 	if f.receipt != 0 {
 		for r, n := range became[:output.LeftOut] {
 			if n > 0 {
-				d.node.Receipts.Count(f.receipt, push.DropReason(r), n)
+				d.receipts.Count(f.receipt, push.DropReason(r), n)
 			}
 		}
 	}

@@ -17,7 +17,7 @@ import (
 // marks the connection as a proxy's, whose next request may be another client's.
 func (h *Handshakes) forwarded(slot uint32, head []byte) {
 	c := h.conns.Conn(slot)
-	if h.conns.PeerOf(c).Port() != 0 && !h.node.Trusted(h.conns.PeerOf(c).Addr()) {
+	if h.conns.PeerOf(c).Port() != 0 && !h.networks.Trusted(h.conns.PeerOf(c).Addr()) {
 		return
 	}
 	hops := wire.Forwarded(head)
@@ -34,7 +34,7 @@ func (h *Handshakes) forwarded(slot uint32, head []byte) {
 		}
 	}
 	for _, client = range hops {
-		if !h.node.Trusted(client) {
+		if !h.networks.Trusted(client) {
 			break
 		}
 	}
@@ -52,7 +52,7 @@ func (h *Handshakes) crowded(slot uint32, r *wire.Request) bool {
 		return false
 	}
 	a := h.conns.PeerOf(h.conns.Conn(slot)).Addr()
-	if h.node.Addresses.Count(a) <= limit || h.node.Trusted(a) {
+	if h.counts.Addresses.Count(a) <= limit || h.networks.Trusted(a) {
 		return false
 	}
 	e := crowdedAddress

@@ -13,7 +13,7 @@ var tooManyRequests = &wire.HTTPError{Status: http.StatusServiceUnavailable, Cod
 
 // isForAPI reports whether the bridge claims a request that is not a client's. r may be nil.
 func (h *Handshakes) isForAPI(r *wire.Request) bool {
-	return h.node.Bridge != nil && r != nil && r.RefusedPath != "" && h.node.Bridge.Claims(r.RefusedPath)
+	return h.bridge != nil && r != nil && r.RefusedPath != "" && h.bridge.Claims(r.RefusedPath)
 }
 
 // relayRequest passes all input to the API, unless the client's address is refused. input starts with head.
@@ -21,7 +21,7 @@ func (h *Handshakes) relayRequest(slot uint32, r *wire.Request, head, input []by
 	c := h.conns.Conn(slot)
 	h.forwarded(slot, head)
 	switch {
-	case h.node.Denied(h.conns.PeerOf(c).Addr()):
+	case h.networks.Denied(h.conns.PeerOf(c).Addr()):
 		h.reject(slot, push.CloseDenied, deniedAddress, r)
 	case h.crowded(slot, r):
 	default:

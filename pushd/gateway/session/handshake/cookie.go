@@ -12,15 +12,15 @@ import (
 // useCookie takes the token from the configured cookie, unless the request has its own token. A browser adds the
 // cookie for any page, so the origin is what proves that the application makes the request.
 func (h *Handshakes) useCookie(r *wire.Request) *wire.HTTPError {
-	if h.node.TokenCookie == "" || r.Token != "" {
+	if h.logins.TokenCookie == "" || r.Token != "" {
 		return nil
 	}
-	token := r.Cookie(h.node.TokenCookie)
+	token := r.Cookie(h.logins.TokenCookie)
 	if token == "" {
 		return &wire.HTTPError{Status: http.StatusUnauthorized, Code: string(auth.CodeMalformed),
-			Message: fmt.Sprintf("no token: the cookie %q is missing or empty: log in, or check the cookie's Domain, Path and SameSite", h.node.TokenCookie)}
+			Message: fmt.Sprintf("no token: the cookie %q is missing or empty: log in, or check the cookie's Domain, Path and SameSite", h.logins.TokenCookie)}
 	}
-	if !slices.ContainsFunc(r.PageOrigins(), h.node.AllowOrigins.Names) {
+	if !slices.ContainsFunc(r.PageOrigins(), h.logins.AllowOrigins.Names) {
 		return &wire.HTTPError{Status: http.StatusForbidden, Code: foreignPage.Code, Message: "the token cookie is refused, because " + whyForeign(r)}
 	}
 	r.Token = token

@@ -12,7 +12,7 @@ import (
 
 func TestRefusedCookieNamesTheCause(t *testing.T) {
 	r := sessiontest.StartWith(t, false, func(s *conn.Shared) {
-		s.Verifier, s.TokenCookie, s.AllowOrigins = sessiontest.Tokens{}, "push", []string{"https://shop.example", "*"}
+		s.Access.Verifier, s.Logins.TokenCookie, s.Logins.AllowOrigins = sessiontest.Tokens{}, "push", []string{"https://shop.example", "*"}
 	})
 	f := func(header, want string) {
 		t.Helper()
@@ -30,7 +30,7 @@ func TestRefusedCookieNamesTheCause(t *testing.T) {
 }
 
 func TestMissingCookieIsNamed(t *testing.T) {
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Verifier, s.TokenCookie = sessiontest.Tokens{}, "push" })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Access.Verifier, s.Logins.TokenCookie = sessiontest.Tokens{}, "push" })
 	for _, header := range []string{"Accept: */*", "Cookie: other=u", "Cookie: push="} {
 		c := r.Raw()
 		c.Send(sessiontest.Request(push.ProtoStream, "", header))

@@ -12,7 +12,7 @@ import (
 
 // admitDialect turns a request that the dialect has claimed into a session without a user.
 func (h *Handshakes) admitDialect(slot uint32, r *wire.Request) {
-	terms, refusal := h.node.Dialect.Admit(r)
+	terms, refusal := h.access.Dialect.Admit(r)
 	if refusal != nil {
 		if terms.App != "" {
 			h.out.SetRefusedApp(slot, terms.App)
@@ -31,7 +31,7 @@ func (h *Handshakes) admitDialect(slot uint32, r *wire.Request) {
 	h.conns.EnterApp(c, terms.App+":")
 	h.conns.SetState(slot, conn.StateOpen)
 	h.conns.CountConnect(slot, c)
-	h.out.QueueControl(slot, c.Protocol().Control(h.response(c, r), "", "", h.node.Dialect.Greeting(h.conns.DialectID(slot, c))))
+	h.out.QueueControl(slot, c.Protocol().Control(h.response(c, r), "", "", h.access.Dialect.Greeting(h.conns.DialectID(slot, c))))
 	if h.tee.Active() {
 		h.tee.Sample(slot, c, []string{h.conns.GuestName(slot, c)}, 0)
 	}

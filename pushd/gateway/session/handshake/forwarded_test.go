@@ -25,7 +25,7 @@ func TestForwardedAddressCountsFromTrustedProxyOnly(t *testing.T) {
 	f("X-Forwarded-For: 192.0.2.3, 203.0.113.9, 127.0.0.1", http.StatusForbidden)
 	f("X-Forwarded-For: 203.0.113.9, 192.0.2.4", http.StatusOK)
 
-	r = sessiontest.StartWith(t, false, func(s *conn.Shared) { s.ProxyTrusted = nil }, knobs...)
+	r = sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Networks.Proxies = nil }, knobs...)
 	f("X-Forwarded-For: 203.0.113.9", http.StatusOK)
 	f("X-Forwarded-For: 192.0.2.1", http.StatusTooManyRequests)
 }

@@ -108,10 +108,10 @@ func TestRefusedRequests(t *testing.T) {
 	f(get("/connect?user=u", strings.Repeat("X: y\r\n", handshake.HeadMax/6+1)), 431, "head_too_large")
 	f("GET /connect?user="+strings.Repeat("u", 20_000), 431, "head_too_large")
 	r.Eventually("all closed", func() bool { return r.Table.Live() == 0 })
-	if n := r.Node.Closed.Totals()[push.CloseBadRequest]; n != 12 {
+	if n := r.Node.Meters.Closed.Totals()[push.CloseBadRequest]; n != 12 {
 		t.Errorf("%d closed as bad requests, want 12", n)
 	}
-	rows := r.Node.Closed.List(push.CloseAuth, 0)
+	rows := r.Node.Meters.Closed.List(push.CloseAuth, 0)
 	if len(rows) != 1 || !strings.HasPrefix(rows[0].Detail, "claims: ") {
 		t.Errorf("refused for identity: %+v", rows)
 	}
@@ -122,7 +122,7 @@ func TestRefusedPageIsToldByCloseFrame(t *testing.T) {
 	shadow := false
 	f := func(query, header string, code uint16, reason string) {
 		t.Helper()
-		r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Verifier, s.Shadow = sessiontest.Tokens{}, shadow })
+		r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Access.Verifier, s.Logins.Shadow = sessiontest.Tokens{}, shadow })
 		c := r.Raw()
 		c.Send(sessiontest.Request(push.ProtoWS, query, "Sec-WebSocket-Protocol: push.v1", header))
 		if resp := c.Response(101); resp.Header.Get("Sec-Websocket-Protocol") != "push.v1" {
@@ -148,7 +148,7 @@ func TestRefusedPageIsToldByCloseFrame(t *testing.T) {
 	shadow = true
 	f("token=u", "X: y", 4004, "shadow")
 
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Verifier = sessiontest.Tokens{} })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Access.Verifier = sessiontest.Tokens{} })
 	for _, header := range []string{"Sec-WebSocket-Protocol: chat", "Sec-WebSocket-Protocol: push.v1\r\nAuthorization: Bearer late"} {
 		c := r.Raw() // these are no pages, or know of no push.v1
 		c.Send(sessiontest.Request(push.ProtoWS, "token=late", header))
@@ -183,7 +183,7 @@ func TestSilentHandshakeTimesOut(t *testing.T) {
 	}
 	f("")
 	f("GET /conn")
-	rows := r.Node.Closed.List(push.CloseHandshakeTimeout, 0)
+	rows := r.Node.Meters.Closed.List(push.CloseHandshakeTimeout, 0)
 	if len(rows) != 2 || rows[0].Proto != "none" {
 		t.Errorf("closed: %+v", rows)
 	}
@@ -208,7 +208,7 @@ func TestHandshakePressureTakesTheOldest(t *testing.T) {
 		c.Send(sessiontest.Request(push.ProtoStream, "user=u"))
 		c.Response(200)
 	}
-	rows := r.Node.Closed.List(push.CloseHandshakePressure, 0)
+	rows := r.Node.Meters.Closed.List(push.CloseHandshakePressure, 0)
 	if len(rows) != extra {
 		t.Fatalf("%d gave way, want %d", len(rows), extra)
 	}
@@ -254,7 +254,7 @@ func TestFullNodeAnswers503(t *testing.T) {
 // A full node answers what it was asked: pages that it lists can read why, and those
 // with a WebSocket are told a close code.
 func TestFullNodeReadsTheRequest(t *testing.T) {
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.AllowOrigins = []string{"https://a.example"} }, "conns.max", "1")
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Logins.AllowOrigins = []string{"https://a.example"} }, "conns.max", "1")
 	r.RawWS("user=a")
 	c := r.Raw()
 	c.Send(sessiontest.Request(push.ProtoSSE, "user=b", "Origin: https://a.example"))
@@ -271,7 +271,9 @@ func TestFullNodeReadsTheRequest(t *testing.T) {
 }
 
 func TestPreflightIsAnsweredForListedOrigins(t *testing.T) {
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Verifier, s.AllowOrigins = sessiontest.Tokens{}, []string{"https://a.example"} })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) {
+		s.Access.Verifier, s.Logins.AllowOrigins = sessiontest.Tokens{}, []string{"https://a.example"}
+	})
 	f := func(origin, want string) {
 		t.Helper()
 		c := r.Raw()

@@ -19,7 +19,7 @@ type loginState uint8
 const (
 	awaitingRequest loginState = iota // until the request is complete, or handshake.timeout
 	awaitingKeys                      // until the keys for the token are loaded, or handshake.timeout
-	awaitingOpen                      // until a new process has opened the store, or Shared.StoreWait
+	awaitingOpen                      // until a new process has opened the store, or conn.Store.OpenWait
 	awaitingStore                     // until Inbox.Prepare has looked up the users' follows
 	storeReady                        // the next step admits the client
 	finished                          // the connection is open, closing or closed
@@ -107,8 +107,8 @@ func (h *Handshakes) Timeout(slot uint32, c *conn.Conn) {
 
 // screen makes the checks that need no identity, and then authenticates the request.
 func (h *Handshakes) screen(slot uint32, c *conn.Conn, r *wire.Request, head []byte) loginState {
-	if h.node.Verifier == nil && wire.Proxied(head) {
-		h.node.ProxiedAt.Store(h.loop.Now())
+	if h.access.Verifier == nil && wire.Proxied(head) {
+		h.logins.ProxiedAt.Store(h.loop.Now())
 	}
 	h.conns.SetBackEnd(c, false)
 	h.forwarded(slot, head)
@@ -122,10 +122,10 @@ func (h *Handshakes) screen(slot uint32, c *conn.Conn, r *wire.Request, head []b
 	switch {
 	case c.Why == push.CloseMaxConns && !r.Dispatch:
 		h.full(slot, r)
-	case h.node.Denied(h.conns.PeerOf(c).Addr()):
+	case h.networks.Denied(h.conns.PeerOf(c).Addr()):
 		h.reject(slot, push.CloseDenied, deniedAddress, r)
 	case h.crowded(slot, r):
-	case h.node.Shadow && !r.Tee:
+	case h.logins.Shadow && !r.Tee:
 		h.reject(slot, push.CloseShadow, shadowOnly, r)
 	case r.Claimed != nil:
 		h.admitDialect(slot, r)
@@ -164,9 +164,9 @@ func (h *Handshakes) authenticate(slot uint32, r *wire.Request) loginState {
 
 // prepare admits a client, unless the node must first look up its users' follows.
 func (h *Handshakes) prepare(slot uint32, r *wire.Request, id auth.Identity) loginState {
-	if h.node.Inbox != nil && h.node.Inbox.Prepares() {
+	if h.store.Inbox != nil && h.store.Inbox.Prepares() {
 		to := h.conns.Handle(slot)
-		waits := h.node.Inbox.Prepare(id.Users, id.Groups, func() { h.loop.Call(func() { h.prepared(to) }) })
+		waits := h.store.Inbox.Prepare(id.Users, id.Groups, func() { h.loop.Call(func() { h.prepared(to) }) })
 		if waits {
 			return h.wait(slot, awaitingStore, id)
 		}
@@ -181,11 +181,11 @@ func (h *Handshakes) prepare(slot uint32, r *wire.Request, id auth.Identity) log
 // storeIsOpening reports whether a login should wait for its users' follows. All logins of a loop share one deadline,
 // so a store that stays down delays only the first of them.
 func (h *Handshakes) storeIsOpening(users []string) bool {
-	unknown := func(user string) bool { return !h.node.Inbox.FollowsKnown(user) }
-	if h.node.Inbox == nil || h.storeDue != 0 && h.loop.Now() >= h.storeDue || !slices.ContainsFunc(users, unknown) || !h.node.HasStore() {
+	unknown := func(user string) bool { return !h.store.Inbox.FollowsKnown(user) }
+	if h.store.Inbox == nil || h.storeDue != 0 && h.loop.Now() >= h.storeDue || !slices.ContainsFunc(users, unknown) || !h.store.Exists() {
 		return false
 	}
-	h.storeDue = cmp.Or(h.storeDue, h.loop.Now()+int64(h.node.StoreWait))
+	h.storeDue = cmp.Or(h.storeDue, h.loop.Now()+int64(h.store.OpenWait))
 	return h.loop.Now() < h.storeDue
 }
 

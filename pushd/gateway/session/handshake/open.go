@@ -11,6 +11,8 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/bridge"
+	"github.com/pushfleet/pushfleet/pushd/gateway/dispatch"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
@@ -30,7 +32,7 @@ import (
 // Handshakes brings connections from the socket to the first message.
 type Handshakes struct {
 	conns     *conn.Records
-	node      *conn.Shared
+	node      *conn.Core
 	loop      *reactor.Loop
 	out       *output.Writer
 	members   *members.Set
@@ -41,6 +43,16 @@ type Handshakes struct {
 	relay     *relay.Requests
 	reparse   func(slot uint32, c *conn.Conn)
 
+	counts     *conn.Counts
+	networks   *conn.Networks
+	access     *conn.Access
+	logins     *conn.Logins
+	store      *conn.Store
+	closed     *stats.Closed
+	outcomes   *outcome.Meter
+	bridge     *bridge.Bridge       // see conn.Shared
+	dispatcher *dispatch.Dispatcher // see conn.Fleet
+
 	oldest  conn.FIFO[conn.Entry]    // unfinished handshakes, oldest first
 	waiting map[uint32]*waitingLogin // by slot
 
@@ -48,12 +60,14 @@ type Handshakes struct {
 }
 
 // New returns the handshakes of a loop. reparse passes a connection's buffered input to Request again.
-func New(r *conn.Records, out *output.Writer, set *members.Set, positions *position.Tracker, beat *heartbeat.Heartbeat,
+func New(r *conn.Records, shared *conn.Shared, out *output.Writer, set *members.Set, positions *position.Tracker, beat *heartbeat.Heartbeat,
 	requests *relay.Requests, instruments instrument.Set, reparse func(slot uint32, c *conn.Conn)) *Handshakes {
 	return &Handshakes{
 		conns: r, node: r.Node(), loop: r.Loop,
 		out: out, members: set, positions: positions, heartbeat: beat, trace: instruments.Trace, tee: instruments.Tee,
 		relay: requests, reparse: reparse,
+		counts: &shared.Counts, networks: &shared.Networks, access: &shared.Access, logins: &shared.Logins, store: &shared.Store,
+		closed: shared.Meters.Closed, outcomes: &shared.Meters.Outcomes, bridge: shared.Bridge, dispatcher: shared.Fleet.Dispatch,
 		waiting: map[uint32]*waitingLogin{},
 	}
 }
@@ -62,12 +76,12 @@ func New(r *conn.Records, out *output.Writer, set *members.Set, positions *posit
 func (h *Handshakes) Accept(fd int, peer netip.AddrPort, from *reactor.Listener) (uint64, bool) {
 	h.conns.UpdateClock()
 	h.conns.Totals.Accepted++
-	over := h.node.Open.Add(1) - h.node.Knobs.ConnsMax.Get()
+	over := h.counts.Open.Add(1) - h.node.Knobs.ConnsMax.Get()
 	if over > RefusedMax || over > 0 && from.TLS { // a handshake would cost what the node does not have
 		h.refuse(fd, peer, push.CloseMaxConns)
 		return 0, false
 	}
-	if from.TLS && !from.Proxy && h.node.Denied(peer.Addr()) { // not worth a handshake
+	if from.TLS && !from.Proxy && h.networks.Denied(peer.Addr()) { // not worth a handshake
 		h.refuse(fd, peer, push.CloseDenied)
 		return 0, false
 	}
@@ -91,7 +105,7 @@ func (h *Handshakes) Accept(fd int, peer netip.AddrPort, from *reactor.Listener)
 	if from.TLS {
 		h.conns.TLSConns.Start(slot, fd)
 	}
-	if from.Proxy && !h.node.Trusted(peer.Addr()) {
+	if from.Proxy && !h.networks.Trusted(peer.Addr()) {
 		c.Why = push.CloseProxy // it can be closed only after the loop has begun to watch it
 	}
 	h.heartbeat.Seen(slot)
@@ -107,10 +121,10 @@ const RefusedMax = 256
 
 // refuse cuts off a connection before it has a record.
 func (h *Handshakes) refuse(fd int, peer netip.AddrPort, why push.CloseReason) {
-	h.node.Outcomes.Refused(refusedRequest(why), "", why.String(), outcome.Client{Addr: peer.Addr()})
-	h.node.Open.Add(-1)
+	h.outcomes.Refused(refusedRequest(why), "", why.String(), outcome.Client{Addr: peer.Addr()})
+	h.counts.Open.Add(-1)
 	h.conns.Totals.Closed[why]++
-	h.node.Closed.Add(stats.ClosedConn{At: h.node.Clock.Wall(h.loop.Now()), Peer: peer, Reason: why, Refused: true})
+	h.closed.Add(stats.ClosedConn{At: h.node.Clock.Wall(h.loop.Now()), Peer: peer, Reason: why, Refused: true})
 	h.loop.CloseFD(fd)
 }
 
@@ -183,8 +197,8 @@ func (h *Handshakes) Proxied(slot uint32, b []byte) (n int) {
 	if n == 0 {
 		return 0
 	}
-	if h.node.Verifier == nil && !c.Is(conn.FlagListenerCheck) {
-		h.node.ProxiedAt.Store(h.loop.Now())
+	if h.access.Verifier == nil && !c.Is(conn.FlagListenerCheck) {
+		h.logins.ProxiedAt.Store(h.loop.Now())
 	}
 	if src.IsValid() {
 		h.conns.SetPeer(slot, c, netip.AddrPortFrom(src.Addr(), max(1, src.Port()))) // for port 0 see forwarded
@@ -204,7 +218,7 @@ func (h *Handshakes) Request(slot uint32, b []byte) (n int) {
 
 func (h *Handshakes) parse(slot uint32, b []byte) (n int) {
 	// A head over the bound is refused however it was cut into segments.
-	req, n, err := wire.ParseRequest(b[:min(len(b), HeadMax)], h.node.Dialect)
+	req, n, err := wire.ParseRequest(b[:min(len(b), HeadMax)], h.access.Dialect)
 	if req != nil {
 		req.AllowOrigin = h.readableBy(req.Origin)
 		h.conns.SetClient(slot, conn.Client{Name: req.Client, Network: req.Network})
@@ -248,15 +262,15 @@ func (h *Handshakes) admit(slot uint32, r *wire.Request, id auth.Identity) {
 // certificates are shown by browsers.
 func (h *Handshakes) anyPage(slot uint32, r *wire.Request) bool {
 	_, certified, _ := h.conns.TLSConns.Identity(slot)
-	return h.node.Verifier == nil || r.Guest || certified && r.Token == ""
+	return h.access.Verifier == nil || r.Guest || certified && r.Token == ""
 }
 
 // readableBy is the origin that may read an answer to a page of origin; "" none.
 func (h *Handshakes) readableBy(origin string) string {
 	switch {
-	case h.node.AllowOrigins.Names(origin):
+	case h.logins.AllowOrigins.Names(origin):
 		return origin
-	case h.node.AllowOrigins.Allows(origin):
+	case h.logins.AllowOrigins.Allows(origin):
 		return "*" // for which a browser sends no cookies
 	}
 	return ""
@@ -265,8 +279,8 @@ func (h *Handshakes) readableBy(origin string) string {
 func (h *Handshakes) identify(slot uint32, r *wire.Request, waited time.Duration) (id auth.Identity, bad *wire.HTTPError, why push.CloseReason) {
 	id, certified, err := h.conns.TLSConns.Identity(slot)
 	switch {
-	case h.node.Verifier == nil:
-		if err := h.node.CheckProtected(h.conns.Conn(slot), protocol.UseLogin, r.Users...); err != nil {
+	case h.access.Verifier == nil:
+		if err := h.access.CheckProtected(h.conns.Conn(slot), protocol.UseLogin, r.Users...); err != nil {
 			return id, &wire.HTTPError{Status: http.StatusForbidden, Code: "forbidden", Message: err.Error()}, push.CloseAuth
 		}
 		id, err = auth.Open(r.Users, r.Groups)
@@ -275,7 +289,7 @@ func (h *Handshakes) identify(slot uint32, r *wire.Request, waited time.Duration
 		if bad != nil {
 			return id, bad, push.CloseAuth
 		}
-		id, err = h.node.Verifier.Verify(r.Token, waited)
+		id, err = h.access.Verifier.Verify(r.Token, waited)
 	}
 	if err == nil {
 		return id, nil, 0
@@ -332,7 +346,7 @@ var shadowOnly = &wire.HTTPError{Status: http.StatusServiceUnavailable, Code: "s
 
 // dispatch tells a user where to connect, and ends the connection.
 func (h *Handshakes) dispatch(slot uint32, r *wire.Request, user string) {
-	where, no := h.node.Dispatch.Where(user, r.Region)
+	where, no := h.dispatcher.Where(user, r.Region)
 	if no != nil {
 		h.rejectInvalid(slot, &wire.HTTPError{Status: no.Status, Code: no.Code, Message: no.Message, RetryAfter: h.retryAfter()}, r, nil)
 		return

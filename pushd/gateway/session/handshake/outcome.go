@@ -30,7 +30,7 @@ func (h *Handshakes) countRefusal(slot uint32, why push.CloseReason, e *wire.HTT
 	if a := h.node.Apps.Of(client.User); a != nil {
 		h.out.SetRefusedApp(slot, a.Name)
 	}
-	h.node.Outcomes.Refused(refusedRequest(why), h.out.RefusedApp(slot), e.Code, client)
+	h.outcomes.Refused(refusedRequest(why), h.out.RefusedApp(slot), e.Code, client)
 }
 
 // credential finds a token or user name in a request that cannot be parsed.
@@ -43,7 +43,7 @@ func (h *Handshakes) rejectInvalid(slot uint32, e *wire.HTTPError, r *wire.Reque
 	if found := credential.FindSubmatch(head[:min(len(head), searchedMax)]); found != nil {
 		client.User = auth.ClaimedUser(string(found[1])) + string(found[2])
 	}
-	h.node.Outcomes.Refused(pushdapi.RequestInvalid, "", e.Code, client)
+	h.outcomes.Refused(pushdapi.RequestInvalid, "", e.Code, client)
 	h.reject(slot, push.CloseBadRequest, e, r)
 }
 
@@ -71,10 +71,10 @@ func (h *Handshakes) countCORS(slot uint32, r *wire.Request) {
 	switch {
 	case r.Origin == "" || r.WSKey != "" || strings.EqualFold(host, r.Host):
 	case r.AllowOrigin != "":
-		h.node.Outcomes.Succeeded(pushdapi.RequestCORS, "")
+		h.outcomes.Succeeded(pushdapi.RequestCORS, "")
 	default:
 		client := h.claimedClient(slot, r)
 		client.Origin = r.Origin
-		h.node.Outcomes.Refused(pushdapi.RequestCORS, "", foreignPage.Code, client)
+		h.outcomes.Refused(pushdapi.RequestCORS, "", foreignPage.Code, client)
 	}
 }

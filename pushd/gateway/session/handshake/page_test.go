@@ -37,7 +37,7 @@ func TestForeignPagesNeedTokensOrAListing(t *testing.T) {
 			c.Reset()
 		}
 	}
-	open := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.AllowOrigins = []string{"http://shop.example"} })
+	open := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Logins.AllowOrigins = []string{"http://shop.example"} })
 	f(open, "https://evil.example", "user=u", false)
 	f(open, "null", "user=u", false)
 	f(open, "http://shop.example", "user=u", true)
@@ -59,8 +59,8 @@ func TestForeignPagesNeedTokensOrAListing(t *testing.T) {
 		t.Errorf("a page is told %q, want close auth", f.Payload)
 	}
 
-	f(sessiontest.StartWith(t, false, func(s *conn.Shared) { s.AllowOrigins = []string{"*"} }), "https://any.example", "user=u", true)
-	f(sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Verifier = sessiontest.Tokens{} }), "https://any.example", "token=u", true)
+	f(sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Logins.AllowOrigins = []string{"*"} }), "https://any.example", "user=u", true)
+	f(sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Access.Verifier = sessiontest.Tokens{} }), "https://any.example", "token=u", true)
 }
 
 // Pages see neither Ping frames nor comments.
@@ -79,7 +79,7 @@ func TestPingsThatPagesSee(t *testing.T) {
 
 // A client learns how long its token lasts without reading it.
 func TestClientIsToldWhenItsTokenEnds(t *testing.T) {
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Verifier = sessiontest.Tokens{} })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Access.Verifier = sessiontest.Tokens{} })
 	brief := func(d time.Duration) string { return "brief-" + time.Now().UTC().Add(d).Format(time.RFC3339Nano) }
 	f := func(told sessiontest.Frame, least, most time.Duration) {
 		t.Helper()

@@ -70,10 +70,10 @@ func TestBadProxyHeadersClose(t *testing.T) {
 	f := func(in string, why push.CloseReason) {
 		t.Helper()
 		c := r.Raw()
-		before := r.Node.Closed.Totals()[why]
+		before := r.Node.Meters.Closed.Totals()[why]
 		c.Send(in)
-		r.Eventually(why.String(), func() bool { return r.Node.Closed.Totals()[why] == before+1 })
-		if rows := r.Node.Closed.List(why, 1); why == push.CloseProxy && rows[0].Detail == "" {
+		r.Eventually(why.String(), func() bool { return r.Node.Meters.Closed.Totals()[why] == before+1 })
+		if rows := r.Node.Meters.Closed.List(why, 1); why == push.CloseProxy && rows[0].Detail == "" {
 			t.Errorf("%.40q: closed without a detail", in)
 		}
 	}
@@ -91,7 +91,7 @@ func TestBadProxyHeadersClose(t *testing.T) {
 func TestProxyHeaderFromAnUntrustedAddress(t *testing.T) {
 	f := func(trusted string, want bool) {
 		t.Helper()
-		r := sessiontest.StartWith(t, true, func(s *conn.Shared) { s.ProxyTrusted = []netip.Prefix{netip.MustParsePrefix(trusted)} })
+		r := sessiontest.StartWith(t, true, func(s *conn.Shared) { s.Networks.Proxies = []netip.Prefix{netip.MustParsePrefix(trusted)} })
 		c := r.Raw()
 		c.Send("PROXY TCP4 192.0.2.7 198.51.100.1 5555 443\r\n" + sessiontest.Request(push.ProtoStream, "user=u"))
 		if want {
@@ -100,7 +100,7 @@ func TestProxyHeaderFromAnUntrustedAddress(t *testing.T) {
 			return
 		}
 		r.Eventually("closed", r.Closed(push.CloseProxy))
-		if row := r.Node.Closed.List(push.CloseProxy, 1)[0]; !strings.Contains(row.Detail, "proxy_trusted") || row.Peer != c.LocalAddr().String() {
+		if row := r.Node.Meters.Closed.List(push.CloseProxy, 1)[0]; !strings.Contains(row.Detail, "proxy_trusted") || row.Peer != c.LocalAddr().String() {
 			t.Errorf("trusting %s: %+v", trusted, row)
 		}
 	}

@@ -14,15 +14,15 @@ func TestClosedListMarksRefusals(t *testing.T) {
 	r := sessiontest.New(t, "conns.max", "16")
 	latest := func(n int) pushdapi.ClosedRow {
 		t.Helper()
-		r.Eventually("the connection is listed", func() bool { return len(r.Node.Closed.List(push.CloseNone, 0)) == n })
-		return r.Node.Closed.List(push.CloseNone, 1)[0]
+		r.Eventually("the connection is listed", func() bool { return len(r.Node.Meters.Closed.List(push.CloseNone, 0)) == n })
+		return r.Node.Meters.Closed.List(push.CloseNone, 1)[0]
 	}
 	r.WS("user=ann").Conn.Close()
 	if row := latest(1); row.Refused || row.User != "ann" {
 		t.Errorf("a session: %+v", row)
 	}
 
-	r.Node.Open.Add(16)
+	r.Node.Counts.Open.Add(16)
 	c := r.Raw()
 	c.Send(sessiontest.Request(push.ProtoStream, "user=bob"))
 	c.Response(503)
@@ -31,10 +31,10 @@ func TestClosedListMarksRefusals(t *testing.T) {
 		t.Errorf("a refused request: %+v", row)
 	}
 
-	r.Node.Open.Add(handshake.RefusedMax + 1)
+	r.Node.Counts.Open.Add(handshake.RefusedMax + 1)
 	r.Raw()
 	if row := latest(3); !row.Refused || row.Reason != "max_conns" || row.Conn != "" || row.Peer == "" {
 		t.Errorf("a socket that was closed at once: %+v", row)
 	}
-	r.Node.Open.Add(-16 - handshake.RefusedMax - 1)
+	r.Node.Counts.Open.Add(-16 - handshake.RefusedMax - 1)
 }

@@ -12,7 +12,7 @@ import (
 
 // A shadow takes the clients of a tee, by whatever transport, and no others.
 func TestShadowTakesClientsOfATeeOnly(t *testing.T) {
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Shadow = true })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Logins.Shadow = true })
 	for _, p := range sessiontest.Protos {
 		for _, query := range []string{"user=u", "user=u&tee=0"} {
 			c := r.Raw()
@@ -38,7 +38,7 @@ func TestShadowTakesClientsOfATeeOnly(t *testing.T) {
 		c.Reset()
 	}
 	r.Eventually("all gone", func() bool { return r.Table.Live() == 0 })
-	if n := r.Node.Closed.Totals()[push.CloseShadow]; n != 8 {
+	if n := r.Node.Meters.Closed.Totals()[push.CloseShadow]; n != 8 {
 		t.Errorf("%d closed for not being of a tee, want 8", n)
 	}
 }

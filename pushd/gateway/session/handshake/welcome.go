@@ -40,7 +40,7 @@ func (h *Handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 	r.RetryMS = h.node.Knobs.RetryMS()
 	h.conns.EnterApp(c, cmp.Or(id.Users...))
 	h.conns.SetState(slot, conn.StateOpen)
-	if h.node.Tracer.Active() {
+	if h.trace.Active() {
 		h.trace.Opened(slot, c, id.Users)
 	}
 	if err := h.members.LoginAll(slot, c, id.Users, start.Resume()); err != nil {

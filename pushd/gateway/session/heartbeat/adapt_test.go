@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
@@ -76,8 +78,10 @@ func TestADeadConnectionDoesNotLockItsUserOut(t *testing.T) {
 	for _, p := range []push.Proto{push.ProtoWS, push.ProtoStream} {
 		t.Run(p.String(), func(t *testing.T) {
 			t.Parallel()
-			r := sessiontest.New(t, "user.sessions_max", "2", "heartbeat.probe_timeout", "1s")
-			r.Do(func() { r.Node.Doubt = r.Table.Doubt })
+			var table *session.Table
+			doubt := func(s *conn.Shared) { s.Doubt = func(h push.Handle) { table.Doubt(h) } }
+			r := sessiontest.StartWith(t, false, doubt, "user.sessions_max", "2", "heartbeat.probe_timeout", "1s")
+			r.Do(func() { table = r.Table })
 			r.Stream("user=u", "")
 			dead := r.Raw()
 			dead.Send(sessiontest.Request(p, "user=u"))

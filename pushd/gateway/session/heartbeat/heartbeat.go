@@ -21,12 +21,13 @@ const idleWindowMS = 1_000_000
 // Heartbeat looks at each connection in turn: is the client there, does it
 // take what it is sent, has its token ended?
 type Heartbeat struct {
-	conns  *conn.Records
-	node   *conn.Shared
-	loop   *reactor.Loop
-	queues *queue.Set
-	out    *output.Writer
-	states []state // by slot
+	conns    *conn.Records
+	node     *conn.Core
+	networks *conn.Networks
+	loop     *reactor.Loop
+	queues   *queue.Set
+	out      *output.Writer
+	states   []state // by slot
 	lateReaders
 	sockets lateSockets
 	loss    lossSample
@@ -45,8 +46,8 @@ type Heartbeat struct {
 }
 
 // New returns the heartbeat of a loop.
-func New(r *conn.Records, out *output.Writer) *Heartbeat {
-	h := &Heartbeat{conns: r, node: r.Node(), loop: r.Loop, queues: r.Queues, out: out, states: conn.NewColumn[state](r), probed: map[uint32]uint32{}}
+func New(r *conn.Records, networks *conn.Networks, out *output.Writer) *Heartbeat {
+	h := &Heartbeat{conns: r, node: r.Node(), networks: networks, loop: r.Loop, queues: r.Queues, out: out, states: conn.NewColumn[state](r), probed: map[uint32]uint32{}}
 	h.timeouts = h.timeoutsNow()
 	h.sockets.watched = map[push.Handle]bool{}
 	return h
@@ -124,7 +125,7 @@ func (h *Heartbeat) beat(slot uint32, c *conn.Conn) {
 	case uint32(h.loop.Now()/1e9) >= c.Expiry():
 		h.out.End(slot, output.Graceful, push.CloseExpired, "")
 		return
-	case h.node.Denied(h.conns.PeerOf(c).Addr()):
+	case h.networks.Denied(h.conns.PeerOf(c).Addr()):
 		h.out.End(slot, output.Graceful, push.CloseDenied, "")
 		return
 	// A node that was stalled has sent no ping, so the client's silence proves nothing.

@@ -23,7 +23,7 @@ func TestQuietClientIsAskedAndStaysIfItAnswers(t *testing.T) {
 		}
 		c.Send(string(wstest.Frame(true, 0, wstest.PongOp, "")))
 	}
-	if n := r.Node.Closed.Totals()[push.CloseHeartbeat]; n != 0 {
+	if n := r.Node.Meters.Closed.Totals()[push.CloseHeartbeat]; n != 0 {
 		t.Errorf("%d closed", n)
 	}
 }
@@ -114,7 +114,7 @@ func TestClientsWithAFullSocketAreClosed(t *testing.T) {
 			}
 			r.Full()
 			r.Eventually("closed", r.Closed(push.CloseHeartbeat))
-			if n := len(r.Node.Closed.List(push.CloseNone, 0)); n != 1 {
+			if n := len(r.Node.Meters.Closed.List(push.CloseNone, 0)); n != 1 {
 				t.Errorf("%d closed, want 1", n)
 			}
 		})
@@ -138,7 +138,7 @@ func TestQuietStreamsHearPings(t *testing.T) {
 				t.Fatalf("%s: line %q", p, line)
 			}
 		}
-		if n := r.Node.Closed.Totals()[push.CloseHeartbeat]; n != 0 {
+		if n := r.Node.Meters.Closed.Totals()[push.CloseHeartbeat]; n != 0 {
 			t.Errorf("%d closed", n)
 		}
 	}
@@ -163,7 +163,7 @@ func TestSlowButReadingClientStays(t *testing.T) {
 		}
 		time.Sleep(200 * time.Millisecond)
 	}
-	if n := r.Node.Closed.Totals()[push.CloseHeartbeat]; n != 0 {
+	if n := r.Node.Meters.Closed.Totals()[push.CloseHeartbeat]; n != 0 {
 		t.Errorf("%d closed", n)
 	}
 }

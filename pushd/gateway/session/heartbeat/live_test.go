@@ -146,7 +146,7 @@ func TestWhoLetsMessagesWaitIsClosed(t *testing.T) {
 	r.Eventually("they wait", func() bool { return r.Conns.Cols.Queued[1] == 4 })
 	r.SetKnob("slow.wait_max", "1s")
 	r.Eventually("closed", r.Closed(push.CloseSlow))
-	rows := r.Node.Closed.List(push.CloseSlow, 0)
+	rows := r.Node.Meters.Closed.List(push.CloseSlow, 0)
 	if len(rows) != 1 || rows[0].User != "u" || rows[0].Queued != 4 || !strings.Contains(rows[0].Detail, "slow.wait_max is 1s") {
 		t.Errorf("closed %+v, want u with 4 waiting and the knob's name", rows)
 	}

@@ -21,7 +21,9 @@ import (
 // commands executes the commands of open connections.
 type commands struct {
 	conns     *conn.Records
-	node      *conn.Shared
+	node      *conn.Core
+	dialect   protocol.Dialect // see conn.Access
+	uplink    conn.Uplink
 	loop      *reactor.Loop
 	out       *output.Writer
 	members   *members.Set
@@ -132,7 +134,7 @@ func (s *commands) execute(slot uint32, c *conn.Conn, cmd *protocol.Command, los
 		}
 		s.positions.Stored().Acks().Ack(slot, cmd.Seq)
 	case protocol.CmdUp:
-		if s.node.Uplink == nil || s.node.HasUplink != nil && !s.node.HasUplink() {
+		if s.uplink.Available == nil || !s.uplink.Available() {
 			s.conns.Totals.UplinkNo++
 			return "no_uplink", errors.New("no back end is configured for client messages on this node")
 		}
@@ -176,5 +178,5 @@ func (s *commands) up(slot uint32, c *conn.Conn, cmd *protocol.Command) (code st
 			a.Up.Take()
 		}
 	}
-	return s.node.Uplink(users, h.String(), cmd.Data, cmd.Ref)
+	return s.uplink.Send(users, h.String(), cmd.Data, cmd.Ref)
 }

@@ -22,7 +22,7 @@ func (in *confirmingInbox) ConfirmAck(_ string, _ uint64, done func(error)) { in
 
 func TestAckIsConfirmedOnlyAfterTheStoreHasIt(t *testing.T) {
 	in := &confirmingInbox{sessiontest.LateStore{Open: true, Acks: map[string]uint64{}}, make(chan func(error), 2)}
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Inbox = in })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox = in })
 	c := r.WS("user=u&resume=1&ack=0&last=" + sessiontest.PositionOf("u", 100))
 	pos := c.ExpectData("news").Str("pos")
 	expectNoResponse := func() {
@@ -69,7 +69,7 @@ func TestResponsesKeepTheOrderOfCommands(t *testing.T) {
 	f := func(name string, pings int, wantAck string, release func(r *sessiontest.Rig, first, second func(error))) {
 		t.Run(name, func(t *testing.T) {
 			in := &confirmingInbox{sessiontest.LateStore{Open: true, Acks: map[string]uint64{}}, make(chan func(error), 2)}
-			r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Inbox = in })
+			r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox = in })
 			r.SetKnob(r.Node.Knobs.ReadRate.Name(), "0")
 			r.Do(func() { r.In.SetHoldMax(holdMax) })
 			c := r.WS("user=u&resume=1&ack=0&last=" + sessiontest.PositionOf("u", 100))

@@ -34,7 +34,7 @@ func TestAnswersToCommands(t *testing.T) {
 	f(`{"type":`, "error", "bad_json", "<nil>")
 	f(``, "error", "bad_json", "<nil>")
 	r.Do(func() {
-		if o := r.Node.Outcomes.Sample(0)[0]; o.Request != "command" || o.Reason != "bad_json" {
+		if o := r.Node.Meters.Outcomes.Sample(0)[0]; o.Request != "command" || o.Reason != "bad_json" {
 			t.Errorf("invalid commands are not counted: %+v", o)
 		}
 		if n := r.Conns.Totals.UplinkNo; n != 1 {
@@ -84,7 +84,7 @@ func TestViolationsCloseWithTheirCode(t *testing.T) {
 		c.ExpectClose(why)
 		c.Close()
 		r.Eventually("closed", func() bool { return r.Table.Live() == 0 })
-		if rows := r.Node.Closed.List(push.CloseNone, 1); len(rows) != 1 || rows[0].Reason != why.String() || rows[0].Detail == "" && why != push.CloseReadRate {
+		if rows := r.Node.Meters.Closed.List(push.CloseNone, 1); len(rows) != 1 || rows[0].Reason != why.String() || rows[0].Detail == "" && why != push.CloseReadRate {
 			t.Errorf("closed: %+v, want %s", rows, why)
 		}
 	}

@@ -15,7 +15,7 @@ func (s *commands) handleDialect(slot uint32, c *conn.Conn, b []byte) {
 	if c.Is(conn.FlagTraced) {
 		s.trace.Event(slot, c, pushdapi.TraceEvent{Event: "up", Bytes: len(b)})
 	}
-	s.node.Dialect.Receive(&dialectClient{s, slot, c}, b)
+	s.dialect.Receive(&dialectClient{s, slot, c}, b)
 }
 
 // dialectClient implements protocol.Client.
@@ -64,7 +64,7 @@ func (d *dialectClient) Execute(cmd protocol.Command) *protocol.CommandError {
 	if err != nil {
 		return &protocol.CommandError{Code: code, Message: err.Error()}
 	}
-	if cmd.Pass != nil && cmd.Pass.Member != "" && !d.c.Is(conn.FlagTraced) && d.s.node.Tracer.Active() {
+	if cmd.Pass != nil && cmd.Pass.Member != "" && !d.c.Is(conn.FlagTraced) && d.s.trace.Active() {
 		d.s.trace.Opened(d.slot, d.c, []string{cmd.Pass.Member})
 	}
 	if d.c.Is(conn.FlagsTee) && (cmd.Type == protocol.CmdBind || cmd.Type == protocol.CmdUnbind) {

@@ -29,7 +29,7 @@ const readsPerTurn = 4
 // Reader turns what sockets bring into requests, messages and goodbyes.
 type Reader struct {
 	conns      *conn.Records
-	node       *conn.Shared
+	node       *conn.Core
 	loop       *reactor.Loop
 	out        *output.Writer
 	handshakes *handshake.Handshakes
@@ -43,13 +43,13 @@ type Reader struct {
 }
 
 // New returns the input of a loop.
-func New(r *conn.Records, out *output.Writer, handshakes *handshake.Handshakes, set *members.Set, features *rooms.Set,
+func New(r *conn.Records, shared *conn.Shared, out *output.Writer, handshakes *handshake.Handshakes, set *members.Set, features *rooms.Set,
 	positions *position.Tracker, beat *heartbeat.Heartbeat, requests *relay.Requests, instruments instrument.Set) *Reader {
 	handler := &commands{
-		conns: r, node: r.Node(), loop: r.Loop,
+		conns: r, node: r.Node(), loop: r.Loop, dialect: shared.Access.Dialect, uplink: shared.Uplink,
 		out: out, members: set, rooms: features, positions: positions, trace: instruments.Trace, tee: instruments.Tee,
 		logins:    members.NewLogins(set, out, instruments),
-		responses: newResponses(r, out, positions.Stored().Acks()),
+		responses: newResponses(r, shared.Store.Inbox, out, positions.Stored().Acks()),
 	}
 	return &Reader{
 		conns: r, node: r.Node(), loop: r.Loop,

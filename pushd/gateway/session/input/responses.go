@@ -24,7 +24,7 @@ const (
 // responses keeps the responses to each connection's commands in order, while an ack waits for the store.
 type responses struct {
 	conns   *conn.Records
-	node    *conn.Shared
+	inbox   conn.Inbox
 	loop    *reactor.Loop
 	out     *output.Writer
 	acks    *position.Acks
@@ -33,8 +33,8 @@ type responses struct {
 	holdMax time.Duration // how long an ack may delay the response to another command
 }
 
-func newResponses(r *conn.Records, out *output.Writer, acks *position.Acks) *responses {
-	return &responses{conns: r, node: r.Node(), loop: r.Loop, out: out, acks: acks, waiting: map[push.Handle][]*response{}, holdMax: defaultHoldMax}
+func newResponses(r *conn.Records, inbox conn.Inbox, out *output.Writer, acks *position.Acks) *responses {
+	return &responses{conns: r, inbox: inbox, loop: r.Loop, out: out, acks: acks, waiting: map[push.Handle][]*response{}, holdMax: defaultHoldMax}
 }
 
 // response is an entry in a connection's queue of responses. The queue exists only while its first entry is an ack
@@ -95,7 +95,7 @@ func (q *responses) confirm(slot uint32, c *conn.Conn, ref json.RawMessage) {
 		return
 	}
 	for name, seq := range acks {
-		q.node.Inbox.ConfirmAck(name, seq, func(err error) {
+		q.inbox.ConfirmAck(name, seq, func(err error) {
 			q.loop.Call(func() { q.confirmed(h, waiting, err) })
 		})
 	}

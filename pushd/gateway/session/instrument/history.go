@@ -9,12 +9,14 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/meter/history"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
+	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
 )
 
 // History writes a loop's part of the message history.
 type History struct {
 	conns   *conn.Records
-	node    *conn.Shared
+	node    *conn.Core
+	traffic *traffic.Meter
 	loop    *reactor.Loop
 	writer  history.Writer
 	closing string // the user of the connection that is being released
@@ -88,7 +90,7 @@ func (r *History) Closed(c *stats.ClosedConn) {
 	if a := r.node.Apps.Of(c.User); a != nil {
 		app = a.Name
 	}
-	r.node.Traffic.Closed(c.User, app, c.Peer.Addr())
+	r.traffic.Closed(c.User, app, c.Peer.Addr())
 	if c.User != "" && r.writer.On() {
 		r.user = append(r.user[:0], c.User...)
 		r.writer.Add(&history.Entry{At: r.node.Clock.Now(), Kind: history.Closed, Reason: uint8(c.Reason), Ref: uint64(c.Handle), User: r.user, Count: uint32(c.Age / time.Second)})

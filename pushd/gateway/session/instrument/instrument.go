@@ -17,16 +17,15 @@ type Set struct {
 }
 
 // New returns the instruments of a loop.
-func New(r *conn.Records, groups *router.Members) Set {
-	node := r.Node()
+func New(r *conn.Records, meters *conn.Meters, groups *router.Members) Set {
 	s := Set{
 		Meter:   &Meter{conns: r, node: r.Node(), loop: r.Loop, queues: r.Queues, transits: transits{}},
-		History: &History{conns: r, node: r.Node(), loop: r.Loop, writer: history.Writer{Log: node.History}},
-		Trace:   &Tracing{conns: r, node: r.Node(), queues: r.Queues},
-		Tee:     &Tee{conns: r, node: r.Node(), loop: r.Loop, groups: groups},
+		History: &History{conns: r, node: r.Node(), loop: r.Loop, traffic: meters.Traffic, writer: history.Writer{Log: meters.History}},
+		Trace:   &Tracing{conns: r, node: r.Node(), tracer: meters.Tracer, queues: r.Queues},
+		Tee:     &Tee{conns: r, node: r.Node(), tap: meters.Tap, loop: r.Loop, groups: groups},
 	}
-	if node.Tap != nil {
-		s.Tee.shard = node.Tap.Loop(r.Loop.Index)
+	if meters.Tap != nil {
+		s.Tee.shard = meters.Tap.Loop(r.Loop.Index)
 	}
 	return s
 }

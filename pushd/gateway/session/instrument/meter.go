@@ -20,7 +20,7 @@ import (
 // Meter is the loop's own figures.
 type Meter struct {
 	conns      *conn.Records
-	node       *conn.Shared
+	node       *conn.Core
 	loop       *reactor.Loop
 	queues     *queue.Set
 	counted    stats.Totals // what rates have been told

@@ -18,7 +18,8 @@ import (
 // the loop.
 type Tee struct {
 	conns  *conn.Records
-	node   *conn.Shared
+	node   *conn.Core
+	tap    *tap.Tap // nil if nothing is mirrored
 	loop   *reactor.Loop
 	groups *router.Members
 
@@ -58,15 +59,15 @@ func (e *Tee) Active() bool { return e.state.Run != 0 }
 
 // Note looks, at each tick, whether the tap has changed.
 func (e *Tee) Note() {
-	if e.node.Tap == nil {
+	if e.tap == nil {
 		return
 	}
-	gen := e.node.Tap.Gen()
+	gen := e.tap.Gen()
 	if gen == e.gen {
 		return
 	}
 	e.gen = gen
-	switch st := e.node.Tap.State(); {
+	switch st := e.tap.State(); {
 	case e.walk == walkClear: // it takes up at its end what is mirrored then
 	case st.Run != e.state.Run:
 		e.state = tap.State{}
@@ -110,7 +111,7 @@ func (e *Tee) stepClear() {
 		return
 	}
 	e.walk, e.marks = walkNone, false
-	if st := e.node.Tap.State(); st.Run != 0 {
+	if st := e.tap.State(); st.Run != 0 {
 		e.state, e.users = st, 0
 		e.shard.Adopt(st.Run)
 		e.choose()
@@ -191,7 +192,7 @@ func (e *Tee) mirror(slot uint32, c *conn.Conn, o *teewire.Open) {
 	o.Deflate = c.Is(conn.FlagOffersDeflate | conn.FlagDeflate)
 	o.At, o.Conn, o.Proto, o.Resume = e.loop.Now(), uint64(e.conns.Handle(slot)), c.Proto(), c.Is(conn.FlagResume)
 	switch {
-	case slices.ContainsFunc(users, e.node.Tap.Torn):
+	case slices.ContainsFunc(users, e.tap.Torn):
 		e.shard.Lost(teewire.KindOpen)
 		c.Set(conn.FlagTorn)
 	case !e.shard.Open(o):
@@ -211,9 +212,9 @@ func (e *Tee) Also(slot uint32, c *conn.Conn, users []string) {
 	for _, u := range users {
 		why := teewire.DropNone
 		switch {
-		case e.node.Tap.Torn(u):
+		case e.tap.Torn(u):
 			why = teewire.DropTorn
-		case !e.node.Tap.Also(u):
+		case !e.tap.Also(u):
 			why = teewire.DropBuffer
 		default:
 			continue
@@ -235,7 +236,7 @@ func (e *Tee) tearUsers() {
 	if e.state.Run == 0 {
 		return
 	}
-	for _, u := range e.node.Tap.TornUsers(e.users) {
+	for _, u := range e.tap.TornUsers(e.users) {
 		e.users++
 		for _, h := range e.node.Router.Sessions(u) {
 			if h.Loop() != e.loop.Index {

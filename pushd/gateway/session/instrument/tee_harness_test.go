@@ -59,9 +59,9 @@ func tee(r *sessiontest.Rig, o tap.Options, stuck bool) (end func() *mirrored) {
 		close(s.free)
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- r.Node.Tap.Run(context.Background(), o, s) }()
+	go func() { ended <- r.Node.Meters.Tap.Run(context.Background(), o, s) }()
 	<-s.head
-	run := r.Node.Tap.State().Run
+	run := r.Node.Meters.Tap.State().Run
 	if !stuck {
 		r.Eventually("all have joined", func() bool { return r.Instruments.Tee.State().Run == run && r.Instruments.Tee.Idle() })
 	}
@@ -77,7 +77,7 @@ func tee(r *sessiontest.Rig, o tap.Options, stuck bool) (end func() *mirrored) {
 	})
 	return func() *mirrored {
 		r.T.Helper()
-		r.Node.Tap.Stop(tap.EndStopped)
+		r.Node.Meters.Tap.Stop(tap.EndStopped)
 		if stuck {
 			close(s.free)
 		}

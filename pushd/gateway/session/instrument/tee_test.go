@@ -100,7 +100,7 @@ func TestThePaceOfReadingIsMirrored(t *testing.T) {
 }
 
 func TestCommandsAreMirrored(t *testing.T) {
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Verifier = sessiontest.Tokens{} })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Access.Verifier = sessiontest.Tokens{} })
 	end := tee(r, everybody(), false)
 	c := r.WS("token=ann")
 	c.Ask(`{"type":"bind","group":"g","ref":1}`, "ok", "")
@@ -232,7 +232,7 @@ func TestMessagesOfFurtherUsersAreMirrored(t *testing.T) {
 	c.Ask(`{"type":"login","user":"`+out[2]+`"}`, "ok", "")
 	r.WS("user=" + out[3] + "&user=" + in[2])
 	for _, u := range []string{in[0], in[1], in[2], out[0], out[1], out[2], out[3]} {
-		r.Node.Tap.Publish(&teewire.Message{User: []byte(u), Data: []byte("1")})
+		r.Node.Meters.Tap.Publish(&teewire.Message{User: []byte(u), Data: []byte("1")})
 	}
 	if m := end(); len(m.opens) != 2 || m.count.Sent[teewire.KindPublish] != 6 {
 		t.Errorf("%d connections, %d messages", len(m.opens), m.count.Sent[teewire.KindPublish])
@@ -250,7 +250,7 @@ func TestTornConnectionsGoOn(t *testing.T) {
 	end := tee(r, everybody(), true)
 	r.Eventually("in the sample", func() bool { return r.Conns.Conn(1).Is(conn.FlagSampled) })
 	for range 30 {
-		r.Node.Tap.Publish(&teewire.Message{User: []byte("other"), Data: make([]byte, 50<<10)})
+		r.Node.Meters.Tap.Publish(&teewire.Message{User: []byte("other"), Data: make([]byte, 50<<10)})
 	}
 	sent := uint64(0)
 	for torn := false; !torn; sent += 1000 {
@@ -284,7 +284,7 @@ func TestAUserThatIsTornLeaves(t *testing.T) {
 	c := r.WS("user=u")
 	r.WS("user=v")
 	end := tee(r, everybody(), false)
-	r.Node.Tap.Publish(&teewire.Message{User: []byte("u"), Data: make([]byte, teewire.RecordMax)})
+	r.Node.Meters.Tap.Publish(&teewire.Message{User: []byte("u"), Data: make([]byte, teewire.RecordMax)})
 	r.Eventually("gone", func() bool { return r.Conns.Totals.Sampled == 1 && r.Conns.Conn(1).Is(conn.FlagTorn) })
 	c.Ask(`{"type":"ping"}`, "pong", "")
 	r.WS("user=u")
@@ -300,7 +300,7 @@ func TestWhoLogsATornUserInLeaves(t *testing.T) {
 	r := sessiontest.New(t)
 	c := r.WS("user=v")
 	end := tee(r, everybody(), false)
-	r.Node.Tap.Publish(&teewire.Message{User: []byte("u"), Data: make([]byte, teewire.RecordMax)})
+	r.Node.Meters.Tap.Publish(&teewire.Message{User: []byte("u"), Data: make([]byte, teewire.RecordMax)})
 	c.Ask(`{"type":"login","user":"w"}`, "ok", "")
 	r.Do(func() {
 		if n := r.Conns.Totals.Sampled; n != 1 {
@@ -330,7 +330,7 @@ func TestMarksAreClearedInOneWalk(t *testing.T) {
 		r.Instruments.Tee.MarkAll()
 		steps := 0
 		for ; steps == 0 || r.Instruments.Tee.Clearing() && steps < 100*turns; steps++ {
-			r.Node.Tap.Publish(&teewire.Message{User: fmt.Append(nil, "u", steps), Data: make([]byte, teewire.RecordMax)})
+			r.Node.Meters.Tap.Publish(&teewire.Message{User: fmt.Append(nil, "u", steps), Data: make([]byte, teewire.RecordMax)})
 			r.Instruments.Tee.Note()
 			r.Instruments.Tee.Step()
 		}

@@ -75,10 +75,10 @@ func teeToNobody(r *sessiontest.Rig, sample float64, stuck bool) (end func()) {
 	if !stuck {
 		close(n.free)
 	}
-	go func() { ended <- r.Node.Tap.Run(context.Background(), o, n) }()
+	go func() { ended <- r.Node.Meters.Tap.Run(context.Background(), o, n) }()
 	r.Eventually("begun", func() bool { return r.Instruments.Tee.State().Run != 0 && r.Instruments.Tee.Idle() })
 	return func() {
-		r.Node.Tap.Stop(tap.EndStopped)
+		r.Node.Meters.Tap.Stop(tap.EndStopped)
 		if stuck {
 			close(n.free)
 		}

@@ -8,14 +8,19 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/meter/trace"
 )
 
 // Tracing tells the tracer what happens to the connections of a loop.
 type Tracing struct {
 	conns  *conn.Records
-	node   *conn.Shared
+	node   *conn.Core
+	tracer *trace.Tracer
 	queues *queue.Set
 }
+
+// Active reports whether any user is watched.
+func (tr *Tracing) Active() bool { return tr.tracer.Active() }
 
 // Event emits an event for each user of a connection that is watched.
 func (tr *Tracing) Event(slot uint32, c *conn.Conn, e pushdapi.TraceEvent) {
@@ -23,17 +28,17 @@ func (tr *Tracing) Event(slot uint32, c *conn.Conn, e pushdapi.TraceEvent) {
 	e.Conn, e.At, e.Queue = h.String(), time.Now(), int64(c.Queue.Count)
 	for _, u := range tr.node.Router.UsersAndAliases(h, c.Users) {
 		e.User = u
-		tr.node.Tracer.Emit(e)
+		tr.tracer.Emit(e)
 	}
 }
 
 // Opened starts to trace a connection if one of its users is watched.
 func (tr *Tracing) Opened(slot uint32, c *conn.Conn, users []string) {
-	if slices.ContainsFunc(users, tr.node.Tracer.Watched) {
+	if slices.ContainsFunc(users, tr.tracer.Watched) {
 		c.Set(conn.FlagTraced)
 		h := tr.conns.Handle(slot)
 		for _, u := range users {
-			tr.node.Tracer.Emit(pushdapi.TraceEvent{At: time.Now(), Conn: h.String(), User: u, Event: "open",
+			tr.tracer.Emit(pushdapi.TraceEvent{At: time.Now(), Conn: h.String(), User: u, Event: "open",
 				Note: c.Proto().String() + " from " + tr.conns.PeerOf(c).String()})
 		}
 	}

@@ -58,7 +58,7 @@ func (m *Set) newGrant(id auth.Identity, users []string) grant {
 
 // Permit records the rights of the token that opens a connection.
 func (m *Set) Permit(slot uint32, c *conn.Conn, id auth.Identity) {
-	if m.node.Verifier == nil {
+	if m.access.Verifier == nil {
 		return
 	}
 	m.conns.Changed(slot)
@@ -137,7 +137,7 @@ func (m *Set) setGrants(slot uint32, c *conn.Conn, grants []grant) {
 
 // mayBind reports whether a token of the connection lets the client join a group by itself.
 func (m *Set) mayBind(slot uint32, c *conn.Conn, group string) bool {
-	if m.node.Verifier == nil {
+	if m.access.Verifier == nil {
 		return true
 	}
 	if grants, ok := m.grants[slot]; ok {
@@ -157,7 +157,7 @@ func (m *Set) anyAllows(grants []grant, group string) bool {
 // allows applies the binds claim. A token without it opens the groups that belong to the
 // application of one of its own users, or like that user to no application.
 func (m *Set) allows(g *grant, group string) bool {
-	if m.node.IsPublic(group) {
+	if m.access.IsPublic(group) {
 		return true
 	}
 	if g.binds != (patterns{}) {

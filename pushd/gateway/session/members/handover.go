@@ -50,7 +50,7 @@ func patternsIn(text *string) (p patterns) {
 // takeOverRights restores the rights of a connection whose users and groups are in place.
 func (m *Set) takeOverRights(slot uint32, c *conn.Conn, d *handover.Conn) {
 	switch {
-	case m.node.Verifier == nil:
+	case m.access.Verifier == nil:
 		return
 	case len(d.Grants) > 0:
 		for _, g := range d.Grants {

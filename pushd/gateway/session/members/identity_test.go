@@ -51,7 +51,7 @@ func TestLoginAndLogoutOfFurtherUsers(t *testing.T) {
 }
 
 func TestTokenSaysWhoMayBeLoggedIn(t *testing.T) {
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Verifier = sessiontest.Tokens{} })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Access.Verifier = sessiontest.Tokens{} })
 	f := func(token, command, typ, code string) {
 		t.Helper()
 		r.WS("token="+token).Ask(command, typ, code)
@@ -67,7 +67,7 @@ func TestTokenSaysWhoMayBeLoggedIn(t *testing.T) {
 }
 
 func TestTokenSaysWhichGroupsMayBeJoined(t *testing.T) {
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Verifier = sessiontest.Tokens{} })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Access.Verifier = sessiontest.Tokens{} })
 	f := func(c *sessiontest.Client, group, typ, code string) {
 		t.Helper()
 		c.Ask(`{"type":"bind","group":"`+group+`"}`, typ, code)
@@ -91,7 +91,7 @@ func TestTokenSaysWhichGroupsMayBeJoined(t *testing.T) {
 // TestTokenWaitsForKeys: a request stays open until its keys have come, and is not
 // answered as if the token were bad when they do not.
 func TestTokenWaitsForKeys(t *testing.T) {
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Verifier = sessiontest.Tokens{} }, "handshake.timeout", "3s", "close.wait", "100ms")
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Access.Verifier = sessiontest.Tokens{} }, "handshake.timeout", "3s", "close.wait", "100ms")
 	for _, query := range []string{"token=new-1", "token=new-500"} {
 		r.WS(query).Ask(`{"type":"ping"}`, "pong", "")
 		r.Stream(query, "*/*")
@@ -114,7 +114,7 @@ func TestTokenWaitsForKeys(t *testing.T) {
 }
 
 func TestRefusedTokens(t *testing.T) {
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Verifier = sessiontest.Tokens{} })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Access.Verifier = sessiontest.Tokens{} })
 	f := func(query, code string, why push.CloseReason) {
 		t.Helper()
 		c := r.Raw()
@@ -133,7 +133,7 @@ func TestRefusedTokens(t *testing.T) {
 }
 
 func TestGroupsOfATokenThatAreTooMany(t *testing.T) {
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Verifier = sessiontest.Tokens{} }, "conn.groups_max", "3")
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Access.Verifier = sessiontest.Tokens{} }, "conn.groups_max", "3")
 	c := r.WS("token=crowd")
 	if e := c.ExpectType("error"); e.Str("code") != "group" || !strings.Contains(e.Str("message"), "253 of 256") {
 		t.Errorf("told %v", e)
@@ -159,7 +159,7 @@ func TestTooManySessionsOfAUser(t *testing.T) {
 
 func TestExpiryClosesAndFlushesFirst(t *testing.T) {
 	t.Parallel()
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Verifier = sessiontest.Tokens{} })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Access.Verifier = sessiontest.Tokens{} })
 	brief := func(d time.Duration) string {
 		return "token=brief-" + time.Now().UTC().Add(d).Format("2006-01-02T15:04:05.999Z")
 	}

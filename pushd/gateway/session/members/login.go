@@ -18,7 +18,8 @@ import (
 
 // Logins executes the commands that change the users and tokens of an open connection.
 type Logins struct {
-	node      *conn.Shared
+	node      *conn.Core
+	access    *conn.Access
 	out       *output.Writer
 	members   *Set
 	trace     *instrument.Tracing
@@ -29,15 +30,15 @@ type Logins struct {
 // NewLogins returns the handler of logins for a loop.
 func NewLogins(set *Set, out *output.Writer, instruments instrument.Set) *Logins {
 	r := set.conns
-	return &Logins{node: r.Node(), out: out, members: set, positions: set.positions, trace: instruments.Trace, tee: instruments.Tee}
+	return &Logins{node: r.Node(), access: set.access, out: out, members: set, positions: set.positions, trace: instruments.Trace, tee: instruments.Tee}
 }
 
 // Login executes the command of that name: it adds a user to an open connection, or renews a token.
 func (s *Logins) Login(slot uint32, c *conn.Conn, cmd *protocol.Command) (lost protocol.Lost, err error) {
 	switch {
-	case s.node.Verifier == nil && cmd.Token != "":
+	case s.access.Verifier == nil && cmd.Token != "":
 		return lost, errors.New("token authentication is disabled on this node; send a user name instead of a token")
-	case s.node.Verifier == nil:
+	case s.access.Verifier == nil:
 		_, err = auth.Open([]string{cmd.User}, nil)
 		if err == nil {
 			err = s.addUser(slot, c, cmd.User, "")
@@ -66,7 +67,7 @@ func (s *Logins) addUser(slot uint32, c *conn.Conn, user, info string) error {
 	users := []string{user}
 	s.tee.Also(slot, c, users)
 	s.positions.Announce(slot, users, s.members.GroupNames(c))
-	if s.node.Tracer.Active() {
+	if s.trace.Active() {
 		s.trace.Opened(slot, c, users)
 	}
 	return nil
@@ -150,7 +151,7 @@ func (s *Logins) loginWithToken(slot uint32, c *conn.Conn, cmd *protocol.Command
 
 // Logout executes the command of that name. A token ends with the last of its users.
 func (s *Logins) Logout(slot uint32, c *conn.Conn, user string) (lost protocol.Lost, err error) {
-	if s.node.Verifier == nil {
+	if s.access.Verifier == nil {
 		return lost, s.members.logout(slot, c, user)
 	}
 	grants := s.members.grantsOf(slot, c)
@@ -190,9 +191,9 @@ func (s *Logins) apply(slot uint32, c *conn.Conn, grants []grant, join []string,
 const loginKeysAge = 10 * time.Second
 
 func (s *Logins) verify(token string) (auth.Identity, error) {
-	id, err := s.node.Verifier.Verify(token, 0)
+	id, err := s.access.Verifier.Verify(token, 0)
 	if needsKeys(err) {
-		return s.node.Verifier.Verify(token, loginKeysAge)
+		return s.access.Verifier.Verify(token, loginKeysAge)
 	}
 	return id, err
 }

@@ -23,7 +23,9 @@ import (
 // Set makes connections reachable: by their users and by their groups.
 type Set struct {
 	conns     *conn.Records
-	node      *conn.Shared
+	node      *conn.Core
+	access    *conn.Access
+	doubt     func(push.Handle) // see conn.Shared
 	loop      *reactor.Loop
 	positions *position.Tracker
 	verify    SubscriptionVerifier // nil if the node has no keys
@@ -38,8 +40,8 @@ type Set struct {
 type SubscriptionVerifier func(token string, waited time.Duration) (auth.Subscription, error)
 
 // New returns the users, groups and rights of a loop's connections.
-func New(r *conn.Records, groups *router.Members, positions *position.Tracker, features *rooms.Set) *Set {
-	return &Set{conns: r, node: r.Node(), loop: r.Loop, groups: groups, rooms: features, positions: positions, grants: map[uint32][]grant{},
+func New(r *conn.Records, access *conn.Access, doubt func(push.Handle), groups *router.Members, positions *position.Tracker, features *rooms.Set) *Set {
+	return &Set{conns: r, node: r.Node(), access: access, doubt: doubt, loop: r.Loop, groups: groups, rooms: features, positions: positions, grants: map[uint32][]grant{},
 		binds: map[uint32]patterns{}, sids: map[uint32]push.Login{}}
 }
 
@@ -63,13 +65,13 @@ func (m *Set) LoginAll(slot uint32, c *conn.Conn, users []string, resume *replay
 // login makes a user reachable over the connection. info is for the presence groups that it is in already.
 // noLogout says that no user has logged out of the connection.
 func (m *Set) login(slot uint32, c *conn.Conn, user, info string, noLogout bool, resume *replay.Resume) error {
-	if err := m.node.CheckProtected(c, protocol.UseLogin, user); err != nil {
+	if err := m.access.CheckProtected(c, protocol.UseLogin, user); err != nil {
 		return err
 	}
 	head, err := m.route(slot, c, user, noLogout, resume)
-	if errors.Is(err, router.ErrSessions) && m.node.Doubt != nil {
+	if errors.Is(err, router.ErrSessions) && m.doubt != nil {
 		for _, h := range m.node.Router.Sessions(user) {
-			m.node.Doubt(h)
+			m.doubt(h)
 		}
 	}
 	if err != nil {
@@ -130,7 +132,7 @@ func (m *Set) SubscribeAll(slot uint32, c *conn.Conn, subscriptions []wire.Subsc
 		if err == nil && assigned && c.Protocol().Polled { // Bind has left it out
 			m.rooms.SendLast(slot, s.Group, last)
 		}
-		if refusal == "forbidden" && s.Token == "" && !m.node.Anonymous(c) {
+		if refusal == "forbidden" && s.Token == "" && !m.access.Anonymous(c) {
 			err = errors.New("no subscription token was sent, so the token's groups or binds claim must include the group")
 		}
 		m.conns.CountResult(slot, c, pushdapi.RequestSubscribe, refusal, err)
@@ -172,7 +174,7 @@ func (m *Set) Bind(slot uint32, c *conn.Conn, group string, origin router.Origin
 
 // add is Bind without presence and the last value. fresh says that the connection was no member before.
 func (m *Set) add(slot uint32, c *conn.Conn, group string, origin router.Origin) (fresh bool, _ error) {
-	if err := m.node.CheckProtected(c, protocol.UseJoin, group); err != nil {
+	if err := m.access.CheckProtected(c, protocol.UseJoin, group); err != nil {
 		return false, err
 	}
 	if m.node.Router.Orders.Any() && m.node.Router.Orders.KeptOut(m.conns.Users(slot), group) {
@@ -199,7 +201,7 @@ func (m *Set) add(slot uint32, c *conn.Conn, group string, origin router.Origin)
 // Unbind leaves a group.
 func (m *Set) Unbind(slot uint32, c *conn.Conn, group string) error {
 	if idx, _ := m.node.Router.GroupLookup([]byte(group)); idx != 0 {
-		if m.node.Verifier != nil && m.groups.Origin(idx, c.Groups)&router.ByToken != 0 {
+		if m.access.Verifier != nil && m.groups.Origin(idx, c.Groups)&router.ByToken != 0 {
 			m.storeGrants(slot, m.grantsOf(slot, c)) // or a renewal would take the group for a new one
 		}
 		if head, was := m.groups.Remove(idx, slot, c.Groups); was {
@@ -229,10 +231,10 @@ func (m *Set) logout(slot uint32, c *conn.Conn, user string) error {
 
 // CheckNames applies CheckProtected to the users and groups that a connection already has.
 func (m *Set) CheckNames(slot uint32, c *conn.Conn) error {
-	if err := m.node.CheckProtected(c, protocol.UseLogin, m.conns.Users(slot)...); err != nil {
+	if err := m.access.CheckProtected(c, protocol.UseLogin, m.conns.Users(slot)...); err != nil {
 		return err
 	}
-	return m.node.CheckProtected(c, protocol.UseJoin, m.GroupNames(c)...)
+	return m.access.CheckProtected(c, protocol.UseJoin, m.GroupNames(c)...)
 }
 
 // Memberships returns the sum of the groups of all connections.

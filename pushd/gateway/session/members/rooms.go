@@ -23,7 +23,7 @@ func (m *Set) Join(slot uint32, c *conn.Conn, cmd *protocol.Command) (code strin
 // join gives a new member the last value as usual says, unless the command asks for it.
 func (m *Set) join(slot uint32, c *conn.Conn, cmd *protocol.Command, usual rooms.Last) (code string, err error) {
 	group, pass, origin := cmd.Group, cmd.Pass, router.ByPass
-	if err := m.node.CheckProtected(c, protocol.UseJoin, group); err != nil {
+	if err := m.access.CheckProtected(c, protocol.UseJoin, group); err != nil {
 		return "forbidden", err
 	}
 	if cmd.Token != "" {
@@ -230,7 +230,7 @@ func (m *Set) History(slot uint32, c *conn.Conn, cmd *protocol.Command) (code st
 
 // Publish executes the command of that name.
 func (m *Set) Publish(slot uint32, c *conn.Conn, cmd *protocol.Command) (code string, err error) {
-	if err := m.node.CheckProtected(c, protocol.UsePublish, cmd.Group); err != nil {
+	if err := m.access.CheckProtected(c, protocol.UsePublish, cmd.Group); err != nil {
 		return "forbidden", err
 	}
 	if !m.In(c, cmd.Group) {
@@ -246,7 +246,7 @@ func (m *Set) Publish(slot uint32, c *conn.Conn, cmd *protocol.Command) (code st
 // author returns the name under which a connection may publish to a group.
 func (m *Set) author(slot uint32, c *conn.Conn, group string) (name string, allowed bool) {
 	p := m.rooms.Pass(slot, group)
-	if p.Publish || m.node.Verifier == nil {
+	if p.Publish || m.access.Verifier == nil {
 		users := append([]string{""}, m.conns.Users(slot)...)
 		return cmp.Or(p.Member, users[len(users)-1]), true // the first login is the last
 	}

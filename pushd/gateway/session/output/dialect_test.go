@@ -52,7 +52,7 @@ func (d *countingDialect) Translate(dst, tail []byte) ([]byte, string) {
 func TestAMessageIsTranslatedOnceAndOnlyWhenNeeded(t *testing.T) {
 	d := &countingDialect{}
 	r := sessiontest.StartWith(t, false, func(s *conn.Shared) {
-		s.Dialect, s.Apps = d, apps.New(knob.NewRegistry(), []string{"shop"})
+		s.Access.Dialect, s.Apps = d, apps.New(knob.NewRegistry(), []string{"shop"})
 		s.QueueKnobs.Apps = s.Apps
 	}, "broadcast.slice", "2") // the fan-out takes several turns
 	native := r.WS("user=ann&group=shop:a")

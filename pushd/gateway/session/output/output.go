@@ -3,6 +3,7 @@ package output
 
 import (
 	"encoding/binary"
+	"sync/atomic"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -23,16 +24,18 @@ import (
 
 // Writer writes the messages, control frames and close frames of a loop's connections.
 type Writer struct {
-	conns     *conn.Records
-	node      *conn.Shared
-	loop      *reactor.Loop
-	queues    *queue.Set
-	groups    *router.Members
-	trace     *instrument.Tracing
-	tee       *instrument.Tee
-	meter     *instrument.Meter
-	history   *instrument.History
-	positions Positions // nil on a node that cannot have a store
+	conns          *conn.Records
+	node           *conn.Core
+	dialect        protocol.Dialect // see conn.Access
+	checkDelivered *atomic.Uint64   // see conn.Meters
+	loop           *reactor.Loop
+	queues         *queue.Set
+	groups         *router.Members
+	trace          *instrument.Tracing
+	tee            *instrument.Tee
+	meter          *instrument.Meter
+	history        *instrument.History
+	positions      Positions // nil on a node that cannot have a store
 
 	states    []state             // by slot
 	endings   map[uint32]Ending   // of connections that are about to close
@@ -71,9 +74,10 @@ type Positions interface {
 }
 
 // New returns the output of a loop.
-func New(r *conn.Records, groups *router.Members, instruments instrument.Set) *Writer {
+func New(r *conn.Records, dialect protocol.Dialect, checkDelivered *atomic.Uint64, groups *router.Members, instruments instrument.Set) *Writer {
 	return &Writer{
 		conns: r, node: r.Node(), loop: r.Loop, queues: r.Queues, groups: groups,
+		dialect: dialect, checkDelivered: checkDelivered,
 		trace: instruments.Trace, tee: instruments.Tee, meter: instruments.Meter, history: instruments.History,
 		states:  conn.NewColumn[state](r),
 		endings: map[uint32]Ending{},
@@ -206,7 +210,7 @@ func (o *Writer) account(slot uint32, c *conn.Conn, out, bytes uint32) {
 	s.setBytesOut(s.bytesOut() + uint64(bytes))
 	o.conns.Totals.Delivered += uint64(out)
 	if c.Is(conn.FlagCheckUser) {
-		o.node.CheckDelivered.Add(uint64(out))
+		o.checkDelivered.Add(uint64(out))
 	}
 	if a := o.node.Apps.At(c.Queue.App); a != nil {
 		a.Delivered.Add(uint64(out))

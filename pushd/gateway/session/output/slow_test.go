@@ -188,7 +188,7 @@ func TestPolicyDisconnectClosesAsSlow(t *testing.T) {
 	c.ExpectClose(push.CloseSlow)
 	c.Close()
 	r.Eventually("closed", r.Closed(push.CloseSlow))
-	row := r.Node.Closed.List(push.CloseSlow, 1)[0]
+	row := r.Node.Meters.Closed.List(push.CloseSlow, 1)[0]
 	// The frame under way and nine that waited; the tenth was one too many.
 	if row.Queued != 10 || row.QueuedB < 9 || row.Drops != 10 || row.Delivered != uint64(n) || row.User != "u" {
 		b, _ := json.Marshal(row)

@@ -54,7 +54,7 @@ func (o *Writer) twinOf(msg slab.Ref) (t twin, ok bool) {
 	t, ok = cache.of[msg]
 	if !ok {
 		var to string
-		cache.scratch, to = o.node.Dialect.Translate(cache.scratch[:0], o.node.Messages.Tail(msg))
+		cache.scratch, to = o.dialect.Translate(cache.scratch[:0], o.node.Messages.Tail(msg))
 		if a := o.node.Apps.Of(to); a != nil {
 			t.app = a.ID
 		}

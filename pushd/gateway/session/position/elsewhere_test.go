@@ -23,7 +23,7 @@ func (o slowOthers) Announce(_, _ []string, then func(bool)) bool {
 
 func TestAnswersWaitUntilOthersKnow(t *testing.T) {
 	others := make(slowOthers, 1)
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Others = others })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Fleet.Others = others })
 	c := r.Raw()
 	c.Ask("user=ann")
 	known := <-others
@@ -42,7 +42,7 @@ func TestAnswersWaitUntilOthersKnow(t *testing.T) {
 
 // To be in a group makes positions longer.
 func TestABindLeavesAFrameAloneThatIsPartlyWritten(t *testing.T) {
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Inbox = sessiontest.FollowsStore{} })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox = sessiontest.FollowsStore{} })
 	r.SmallSendBuffers()
 	c := r.RawBuffer(2048)
 	c.Ask("user=ann")
@@ -70,7 +70,7 @@ func (p recallingPeers) Recall(q replay.Request, _ func(*replay.Request, *replay
 
 func TestPollFromAnotherNodeLosesOnlyItsMemberList(t *testing.T) {
 	peers := recallingPeers{requests: make(chan replay.Request, 1)}
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Others = peers })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Fleet.Others = peers })
 	r.Node.Router.Presence.Watch("room")
 	c := r.Raw()
 	c.Ask("user=ann&last=other-1&gaps=lost&subscribe=room@0123456789abcdef")
@@ -85,7 +85,7 @@ func TestPollFromAnotherNodeLosesOnlyItsMemberList(t *testing.T) {
 
 func TestHelloWaitsForTheRecall(t *testing.T) {
 	peers := waitingPeers{finish: make(chan func(), 1)}
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Others = peers })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Fleet.Others = peers })
 	began := time.Now()
 	r.WS("user=ann&resume=1&last=other-1") // returns with the hello, although the other node never responds
 	if waited := time.Since(began); waited < time.Second/2 {

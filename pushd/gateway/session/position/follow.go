@@ -11,7 +11,8 @@ import (
 // follows joins connections to the groups that their users follow, which are the users' durable subscriptions.
 type follows struct {
 	conns     *conn.Records
-	node      *conn.Shared
+	node      *conn.Core
+	store     *conn.Store
 	tracker   *Tracker
 	stored    *Mailboxes
 	joinGroup JoinFunc
@@ -22,7 +23,7 @@ func (t *Tracker) FollowedGroups(user string) []string {
 	if !t.stored.table.exists() {
 		return nil
 	}
-	return t.node.Inbox.Follows(user)
+	return t.store.Inbox.Follows(user)
 }
 
 // Followed joins an open connection to the groups in change.In, and sends a gap if it may have missed messages.

@@ -41,8 +41,8 @@ func openStore(r *sessiontest.Rig, in *sessiontest.LateStore) {
 func storeDownRig(t *testing.T, wait time.Duration, follows ...string) (*sessiontest.Rig, *sessiontest.LateStore) {
 	in := &followsInbox{sessiontest.LateStore{Acks: map[string]uint64{}}, follows}
 	return sessiontest.StartWith(t, false, func(s *conn.Shared) {
-		s.Inbox, s.Others, s.StoreWait = in, confirmedPeers{}, wait
-		s.ExpectsStore = func() bool { return true }
+		s.Store.Inbox, s.Fleet.Others, s.Store.OpenWait = in, confirmedPeers{}, wait
+		s.Store.Expected = func() bool { return true }
 	}), &in.LateStore
 }
 
@@ -79,7 +79,7 @@ func TestLoginWaitsForAStoreThatIsOpening(t *testing.T) {
 	r, in := storeDownRig(t, time.Hour, "news")
 	checks := 0
 	r.Do(func() {
-		r.Node.ExpectsStore = func() bool {
+		r.Node.Store.Expected = func() bool {
 			checks++
 			return true
 		}
@@ -102,8 +102,8 @@ func TestEmptyPollSaysIfTheStoreWasNotRead(t *testing.T) {
 	f := func(name string, in conn.Inbox, expected, want bool) {
 		t.Run(name, func(t *testing.T) {
 			r := sessiontest.StartWith(t, false, func(s *conn.Shared) {
-				s.Inbox = in
-				s.ExpectsStore = func() bool { return expected }
+				s.Store.Inbox = in
+				s.Store.Expected = func() bool { return expected }
 			})
 			c := r.Raw()
 			c.Ask("user=u")
@@ -128,7 +128,7 @@ func TestFollowThatAMessageHasOvertaken(t *testing.T) {
 	for _, late := range []bool{false, true} {
 		for _, halfOpen := range []bool{false, true} {
 			t.Run(fmt.Sprint(late, "/", halfOpen), func(t *testing.T) {
-				r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Inbox = sessiontest.FollowsStore{} })
+				r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox = sessiontest.FollowsStore{} })
 				c := r.WS("user=u&group=other&resume=1&last=" + sessiontest.PositionOf("u", 7))
 				r.Do(func() {
 					r.Table.Follow(r.Conns.Handle(1), store.FollowChange{User: "u", In: []string{"news"}, Late: late})
@@ -157,7 +157,7 @@ func (s askedStore) Read(q store.Ask) bool {
 
 func TestOnlyAFollowLimitsAGroupsReplay(t *testing.T) {
 	in := askedStore{sessiontest.FollowsStore{Groups: []string{"followed", "in-token", "archive"}}, make(chan store.Ask, 8)}
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Inbox = in })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox = in })
 	r.SetKnob("groups.history", "archive")
 	r.WS("user=u&group=in-token&resume=1&last=" + sessiontest.PositionOf("u", 3))
 	if q := <-in.asked; !slices.Equal(q.OnlyFollowed, []string{"followed"}) || !slices.Equal(q.Followers, []string{"u"}) {
@@ -168,7 +168,7 @@ func TestOnlyAFollowLimitsAGroupsReplay(t *testing.T) {
 func TestRecallSaysIfTheUserFollowsGroups(t *testing.T) {
 	for _, follows := range [][]string{nil, {"news"}} {
 		peers := recallingPeers{requests: make(chan replay.Request, 1)}
-		r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Inbox, s.Others = sessiontest.FollowsStore{Groups: follows}, peers })
+		r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox, s.Fleet.Others = sessiontest.FollowsStore{Groups: follows}, peers })
 		r.WS("user=u&resume=1&last=other-0-7")
 		if q := <-peers.requests; q.Follower != (follows != nil) {
 			t.Errorf("follows %v: request %+v", follows, q)

@@ -85,7 +85,7 @@ func (unfollowedStore) Follows(string) []string { return nil }
 func TestPositionFromOutsideAllGroups(t *testing.T) {
 	f := func(query string, wantGap bool) {
 		t.Helper()
-		r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Inbox = unfollowedStore{} })
+		r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox = unfollowedStore{} })
 		c := r.WS("user=u&resume=1&subscribe=room&last=test1-0-100" + query)
 		if gap := c.Hello.Str("pos") == ""; gap != wantGap { // a gap takes the position from the hello
 			t.Errorf("%q: gap is %t, want %t", query, gap, wantGap)

@@ -20,7 +20,7 @@ import (
 // here only until it has caught up. After that, the messages themselves carry its position.
 type GroupLogs struct {
 	conns      *conn.Records
-	node       *conn.Shared
+	node       *conn.Core
 	loop       *reactor.Loop
 	queues     *queue.Set
 	tracker    *Tracker

@@ -13,7 +13,7 @@ func (fr *frames) guestPosition(slot uint32, c *conn.Conn, p *framePosition) boo
 	*p = framePosition{user: store.Hash(nil)}
 	g := fr.table.box(slot, toGroups)
 	if g == nil { // the position covers the groups that the guest joins later
-		if fr.table.exists() && c.Groups == 0 && fr.node.Inbox.Keeps() {
+		if fr.table.exists() && c.Groups == 0 && fr.store.Inbox.Keeps() {
 			p.groups = fr.shards.reader(0).Last()
 		}
 		return p.groups != 0
@@ -43,7 +43,7 @@ func (m *Mailboxes) resumeGuest(slot uint32, c *conn.Conn, p wire.Pos) bool {
 	if g == nil || p.Groups == 0 || store.ShardOf(p.Groups) != g.shard {
 		return false
 	}
-	m.resumeAt(slot, g, "", p.Groups, p.Epoch != m.node.Epoch && m.node.Inbox.Alone(), false)
+	m.resumeAt(slot, g, "", p.Groups, p.Epoch != m.node.Epoch && m.store.Inbox.Alone(), false)
 	return true
 }
 

@@ -9,7 +9,7 @@ import (
 
 // The end of a recall can change nothing but a mailbox. The successor of an upgrade would then send older positions.
 func TestPrecopyNoticesAChangedMailbox(t *testing.T) {
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Inbox = sessiontest.FollowsStore{} })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox = sessiontest.FollowsStore{} })
 	r.WS("user=u&resume=1")
 	r.Do(func() {
 		copies := r.Conns.StartPrecopy(nil)

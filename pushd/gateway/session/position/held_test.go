@@ -57,7 +57,7 @@ func (a *awayInbox) questions() (all int) {
 // served once it is back.
 func TestOneTriesForAll(t *testing.T) {
 	in := &awayInbox{asked: map[string]int{}}
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Inbox = in })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox = in })
 	const conns = 300
 	for i := range conns {
 		r.WS(fmt.Sprint("user=u", i))

@@ -18,7 +18,7 @@ func (t *Tracker) Incomplete(slot uint32, c *conn.Conn) bool {
 	if !t.stored.table.exists() || c.Users == 0 {
 		return false
 	}
-	return t.follows.awaited(slot) || !t.stored.table.has(slot) && t.node.HasStore()
+	return t.follows.awaited(slot) || !t.stored.table.has(slot) && t.store.Exists()
 }
 
 // PollTimedOut tells a poll that the store has not been read, so that its response does not pass for an empty inbox.
@@ -31,7 +31,7 @@ func (t *Tracker) PollTimedOut(slot uint32, c *conn.Conn) {
 // await holds back a connection's stored group messages until the node knows which groups a user follows.
 func (f *follows) await(slot uint32, user string) {
 	m := f.stored
-	if !m.table.exists() || !m.table.has(slot) || f.node.Inbox.FollowsKnown(user) {
+	if !m.table.exists() || !m.table.has(slot) || f.store.Inbox.FollowsKnown(user) {
 		return
 	}
 	b := m.table.box(slot, toGroups)
@@ -92,6 +92,6 @@ func (f *follows) complete(slot uint32, c *conn.Conn) {
 
 // mayHaveMessages is false if the groups have had no ordinary message. Only a node without peers sees all messages.
 func (f *follows) mayHaveMessages(groups []string) bool {
-	alone := f.node.Others == nil || f.node.Inbox.Alone()
+	alone := f.tracker.others == nil || f.store.Inbox.Alone()
 	return len(groups) > 0 && (!alone || slices.ContainsFunc(groups, f.node.Router.Activity.EverSent))
 }

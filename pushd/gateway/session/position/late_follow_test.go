@@ -23,7 +23,7 @@ func TestFollowerThatResumesBeforeTheStoreIsOpen(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			for _, reported := range []bool{false, true} { // the store reports the follow, or the mailbox finds it
 				in := &sessiontest.LateStore{Acks: map[string]uint64{}}
-				r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Inbox, s.Others = in, peers })
+				r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox, s.Fleet.Others = in, peers })
 				if missed {
 					r.Node.Router.Send([]byte("news"))
 				}
@@ -63,7 +63,7 @@ func (in *openingInbox) Follows(user string) []string {
 func TestFollowsThatLoadDuringTheLogin(t *testing.T) {
 	for _, missed := range []bool{false, true} {
 		in := &openingInbox{sessiontest.LateStore{Acks: map[string]uint64{}}}
-		r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Inbox = in })
+		r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox = in })
 		if missed {
 			r.Node.Router.Send([]byte("news"))
 		}

@@ -46,7 +46,7 @@ func (oneShard) Counts() bool { return true }
 func TestReceiversAreTrackedOnlyWithAStore(t *testing.T) {
 	in, receivers := &sessiontest.LateStore{Acks: map[string]uint64{}}, feed.NewReceivers()
 	r := sessiontest.StartWith(t, false, func(s *conn.Shared) {
-		s.Inbox, s.Layout = in, func() store.Layout { return oneShard{receivers, in} }
+		s.Store.Inbox, s.Store.Layout = in, func() store.Layout { return oneShard{receivers, in} }
 	})
 	expect := func(want int) {
 		t.Helper()

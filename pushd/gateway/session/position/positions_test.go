@@ -13,7 +13,7 @@ import (
 
 func lateRig(t *testing.T, open bool) (*sessiontest.Rig, *sessiontest.LateStore) {
 	in := &sessiontest.LateStore{Open: open, Acks: map[string]uint64{}}
-	return sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Inbox = in }), in
+	return sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox = in }), in
 }
 
 func TestPositionSurvivesUntilTheStoreIsOpen(t *testing.T) {

@@ -56,7 +56,7 @@ func (t *Tracker) startRecall(slot uint32, r *recall) {
 			buffer.Release()
 		}
 	}
-	sent := !t.node.Router.KnowsPosition(&r.query) && t.node.Others.Recall(r.query, done)
+	sent := !t.node.Router.KnowsPosition(&r.query) && t.others.Recall(r.query, done)
 	if !sent {
 		t.Announce(slot, nil, r.query.Groups)
 		t.finishRecall(h, &r.query, nil)

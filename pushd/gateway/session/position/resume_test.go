@@ -230,7 +230,7 @@ func TestPositionsOnlyWhereAsked(t *testing.T) {
 	if got := c.ExpectData("2"); got.Str("pos")+got.Str("sse-id") != "" {
 		t.Errorf("frame of a group has a position: %v", got)
 	}
-	if n := r.Node.Closed.Totals()[push.CloseGone]; n == 0 {
+	if n := r.Node.Meters.Closed.Totals()[push.CloseGone]; n == 0 {
 		t.Error("nobody counted as gone")
 	}
 }

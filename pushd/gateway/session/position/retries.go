@@ -2,6 +2,7 @@ package position
 
 import (
 	"maps"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
@@ -13,7 +14,8 @@ import (
 // retries keeps a publisher's retry from a connection that got the first attempt out of another node's replay buffer.
 // The broker has not seen such a message. It must also pass the retry, which the user's other clients may need.
 type retries struct {
-	node    *conn.Shared
+	node    *conn.Core
+	window  func() time.Duration // conn.Fleet.DedupWindow
 	bySlot  map[uint32]map[messageID]*firstAttempt
 	sweepAt int64
 }
@@ -35,13 +37,13 @@ func (r *retries) idOf(msg slab.Ref) (id messageID, ok bool) {
 
 // watch records the IDs of the messages that a connection is about to get.
 func (r *retries) watch(slot uint32, messages []replay.Message) {
-	if r.node.DedupWindow == nil {
+	if r.window == nil {
 		return
 	}
 	attempts := map[messageID]*firstAttempt{}
 	for _, m := range messages {
 		if id, ok := r.idOf(m.Msg); ok && attempts[id] == nil {
-			attempts[id] = &firstAttempt{until: r.node.Messages.Meta(m.Msg).At + int64(r.node.DedupWindow())}
+			attempts[id] = &firstAttempt{until: r.node.Messages.Meta(m.Msg).At + int64(r.window())}
 		}
 	}
 	if len(attempts) > 0 {
@@ -66,7 +68,7 @@ func (r *retries) expire(now int64) {
 	if len(r.bySlot) == 0 || now < r.sweepAt {
 		return
 	}
-	r.sweepAt = now + int64(r.node.DedupWindow())
+	r.sweepAt = now + int64(r.window())
 	for slot, attempts := range r.bySlot {
 		maps.DeleteFunc(attempts, func(_ messageID, first *firstAttempt) bool { return first.until <= now })
 		if len(attempts) == 0 {

@@ -27,7 +27,7 @@ func TestRetryOfARecalledMessage(t *testing.T) {
 		t.Run(window.String(), func(t *testing.T) {
 			peers := waitingPeers{finish: make(chan func(), 1)}
 			r := sessiontest.StartWith(t, false, func(s *conn.Shared) {
-				s.Others, s.DedupWindow = peers, func() time.Duration { return window }
+				s.Fleet.Others, s.Fleet.DedupWindow = peers, func() time.Duration { return window }
 			})
 			moved := r.WS("user=ann&resume=1&last=other-1")
 			finish := <-peers.finish

@@ -89,7 +89,7 @@ func (s *Start) Finish(timeoutMS uint32, greet func(pos string)) {
 	case s.resume == nil:
 		greet("")
 		t.replay(s.slot, s.conn, &replay.Resume{Gap: s.request.Last != ""}, s.request.Last, "")
-	case p.Epoch != "" && p.Epoch != t.node.Epoch && t.node.Others != nil:
+	case p.Epoch != "" && p.Epoch != t.node.Epoch && t.others != nil:
 		greet(s.last) // it stays valid until the client gets a position of this node
 		s.checkLists(timeoutMS)
 		s.resumeFromPeer(p, timeoutMS)
@@ -171,7 +171,7 @@ func (s *Start) setGroups(followed []string) {
 	}
 	// A gap would reveal that a protected group has had a message.
 	s.groups = slices.DeleteFunc(groups, func(group string) bool {
-		return s.tracker.node.CheckProtected(s.conn, protocol.UseJoin, group) != nil
+		return s.tracker.access.CheckProtected(s.conn, protocol.UseJoin, group) != nil
 	})
 	if s.resume == nil {
 		return

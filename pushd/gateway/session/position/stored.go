@@ -18,7 +18,8 @@ import (
 // delivers new stored messages. Each of its parts has one further job, and calls only the parts that follow it here.
 type Mailboxes struct {
 	conns   *conn.Records
-	node    *conn.Shared
+	node    *conn.Core
+	store   *conn.Store
 	loop    *reactor.Loop
 	queues  *queue.Set
 	tracker *Tracker
@@ -42,25 +43,25 @@ const (
 
 func newMailboxes(t *Tracker, record *instrument.History) (*Mailboxes, error) {
 	r, node := t.conns, t.node
-	m := &Mailboxes{conns: r, node: node, loop: r.Loop, queues: r.Queues, tracker: t, out: t.out}
-	m.shards = shards{conns: r, node: node, groupsOf: t.groupsOf}
-	if node.Inbox != nil {
+	m := &Mailboxes{conns: r, node: node, store: t.store, loop: r.Loop, queues: r.Queues, tracker: t, out: t.out}
+	m.shards = shards{conns: r, store: t.store, groupsOf: t.groupsOf}
+	if t.store.Inbox != nil {
 		if err := m.open(); err != nil {
 			return nil, err
 		}
 	}
 	m.due = dueReads{conns: r, enabled: m.table.exists()}
-	m.frames = frames{node: node, shards: &m.shards, due: &m.due, table: m.table}
-	m.acks = Acks{conns: r, node: node, history: record, follows: t.follows, table: m.table}
-	m.backlog = backlog{conns: r, node: node, loop: r.Loop, queues: r.Queues, tracker: t, out: t.out,
+	m.frames = frames{node: node, store: t.store, shards: &m.shards, due: &m.due, table: m.table}
+	m.acks = Acks{conns: r, store: t.store, history: record, follows: t.follows, table: m.table}
+	m.backlog = backlog{conns: r, node: node, store: t.store, loop: r.Loop, queues: r.Queues, tracker: t, out: t.out,
 		acks: &m.acks, frames: &m.frames, shards: &m.shards, due: &m.due, table: m.table}
 	return m, nil
 }
 
 // open prepares the mailboxes of a node that can have a store.
 func (m *Mailboxes) open() (err error) {
-	if m.node.Layout != nil {
-		m.shards.layout = m.node.Layout()
+	if m.store.Layout != nil {
+		m.shards.layout = m.store.Layout()
 	}
 	slots := int64(m.conns.Capacity())
 	n := slots * mailboxesEach
@@ -92,7 +93,7 @@ func (m *Mailboxes) close() error {
 
 // addUser starts to deliver a user's stored messages.
 func (m *Mailboxes) addUser(slot uint32, user string) {
-	if !m.table.exists() || !m.node.Inbox.Keeps() {
+	if !m.table.exists() || !m.store.Inbox.Keeps() {
 		return
 	}
 	if g := m.table.box(slot, toGroups); g != nil {
@@ -133,7 +134,7 @@ func (m *Mailboxes) removeAll(slot uint32) {
 
 // addGroups starts to deliver the messages that are stored for a connection's groups from now on.
 func (m *Mailboxes) addGroups(slot uint32) {
-	if !m.table.exists() || !m.node.Inbox.Keeps() {
+	if !m.table.exists() || !m.store.Inbox.Keeps() {
 		return
 	}
 	if b := m.table.box(slot, toGroups); b != nil {

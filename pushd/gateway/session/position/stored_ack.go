@@ -12,7 +12,7 @@ import (
 // Acks passes the acknowledgements of a loop's clients to the store.
 type Acks struct {
 	conns   *conn.Records
-	node    *conn.Shared
+	store   *conn.Store
 	history *instrument.History
 	follows *follows
 	table   boxTable
@@ -65,7 +65,7 @@ func (a *Acks) AckPos(slot uint32, c *conn.Conn, pos string) error {
 func (a *Acks) ackUser(slot uint32, b *mailbox, seq uint64) {
 	b.acked = max(b.acked, seq)
 	user := nameOf(a.conns, slot, b.user)
-	a.node.Inbox.Ack(user, seq)
+	a.store.Inbox.Ack(user, seq)
 	a.history.Acked(a.conns.Handle(slot), user, seq)
 }
 
@@ -83,10 +83,10 @@ func (a *Acks) Acknowledged(slot uint32) (acks map[string]uint64, known bool) {
 			acks[nameOf(a.conns, slot, b.user)] = b.acked
 		default:
 			for _, user := range a.conns.Users(slot) {
-				if !a.node.Inbox.FollowsKnown(user) {
+				if !a.store.Inbox.FollowsKnown(user) {
 					return nil, false
 				}
-				if len(a.node.Inbox.Follows(user)) > 0 {
+				if len(a.store.Inbox.Follows(user)) > 0 {
 					acks[store.GroupsOf(user)] = b.acked
 				}
 			}
@@ -99,7 +99,7 @@ func (a *Acks) Acknowledged(slot uint32) (acks map[string]uint64, known bool) {
 func (a *Acks) ackGroups(slot uint32, b *mailbox, seq uint64) {
 	b.acked = max(b.acked, seq)
 	for _, user := range a.follows.followers(slot) {
-		a.node.Inbox.Ack(store.GroupsOf(user), seq)
+		a.store.Inbox.Ack(store.GroupsOf(user), seq)
 	}
 }
 

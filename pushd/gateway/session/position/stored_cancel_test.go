@@ -24,7 +24,7 @@ func (b *busyInbox) Read(a store.Ask) bool {
 
 func TestClosingCancelsReads(t *testing.T) {
 	in := &busyInbox{queue: make(chan store.Ask, 10)}
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Inbox = in })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox = in })
 	r.WS("user=ann")
 	first := <-in.queue
 	if first.Canceled == nil || first.Canceled.Load() {

@@ -28,7 +28,8 @@ func (p *framePosition) trim() {
 
 // frames gives each frame its position, and notes the stored messages that were written.
 type frames struct {
-	node   *conn.Shared
+	node   *conn.Core
+	store  *conn.Store
 	shards *shards
 	due    *dueReads
 	table  boxTable

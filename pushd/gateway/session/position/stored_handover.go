@@ -93,7 +93,7 @@ func (m *Mailboxes) serve(slot uint32, c *conn.Conn) {
 		return
 	}
 	if c.Protocol().LiveOnly {
-		if m.node.Inbox.Keeps() {
+		if m.store.Inbox.Keeps() {
 			m.shards.track()
 		}
 		return
@@ -102,7 +102,7 @@ func (m *Mailboxes) serve(slot uint32, c *conn.Conn) {
 		m.shards.track()
 	}
 	m.due.schedule(slot)
-	if m.node.Inbox.Keeps() {
+	if m.store.Inbox.Keeps() {
 		m.addMissing(slot, c)
 	}
 	m.tracker.follows.markIfAwaited(slot, c)

@@ -29,7 +29,7 @@ func (*laggingInbox) Read(q store.Ask) bool {
 // Only its position keeps a client from getting messages that are older than those it already has.
 func TestGroupMessagesOnALaggingNode(t *testing.T) {
 	f := func(last string, read, live []string) {
-		r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Inbox = &laggingInbox{} })
+		r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox = &laggingInbox{} })
 		c := r.WS("user=u&group=news&resume=1&last=" + last)
 		for _, data := range read {
 			c.ExpectData(data)

@@ -50,7 +50,7 @@ func (s *shards) removeName(group bool, name string) {
 // register pauses a connection's output until the store knows of a user or group that the connection has just
 // gained. It reports whether that takes a wait.
 func (m *Mailboxes) register(slot uint32, name string, group bool) (waits bool) {
-	if !m.table.exists() || !m.node.Inbox.Prepares() {
+	if !m.table.exists() || !m.store.Inbox.Prepares() {
 		return false
 	}
 	h := m.conns.Handle(slot)
@@ -66,7 +66,7 @@ func (m *Mailboxes) register(slot uint32, name string, group bool) (waits bool) 
 	} else {
 		users = []string{name}
 	}
-	waits = m.node.Inbox.Prepare(users, groups, func() { m.loop.Call(registered) })
+	waits = m.store.Inbox.Prepare(users, groups, func() { m.loop.Call(registered) })
 	if waits {
 		m.out.Pause(h)
 	}

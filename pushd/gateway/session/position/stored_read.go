@@ -16,7 +16,8 @@ import (
 // backlog reads the store for the mailboxes that are behind.
 type backlog struct {
 	conns   *conn.Records
-	node    *conn.Shared
+	node    *conn.Core
+	store   *conn.Store
 	loop    *reactor.Loop
 	queues  *queue.Set
 	tracker *Tracker
@@ -122,7 +123,7 @@ func (r *backlog) fetch(slot uint32, c *conn.Conn, b *mailbox) {
 			q.To = store.GroupsOf(follower)
 		}
 	}
-	if r.node.Inbox.Read(q) {
+	if r.store.Inbox.Read(q) {
 		b.Sent()
 	} else {
 		r.pending.end(slot)

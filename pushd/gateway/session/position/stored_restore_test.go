@@ -12,7 +12,7 @@ import (
 func TestRestoreGapKeepsTheStartOfGroups(t *testing.T) {
 	groupRead := func(last string) (*sessiontest.Client, store.Ask) {
 		in := &busyInbox{queue: make(chan store.Ask, 10)}
-		r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Inbox = in })
+		r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox = in })
 		c := r.WS("user=u&group=news&resume=1&last=" + last)
 		for {
 			if read := <-in.queue; read.All != nil {

@@ -39,7 +39,7 @@ func (m *Mailboxes) resume(slot uint32, c *conn.Conn, user, last string, groups,
 		each.Came = cmp.Or(p.Came, each.Came)
 	}
 	m.due.schedule(slot)
-	earlier := p.Epoch != m.node.Epoch && m.node.Inbox.Alone()
+	earlier := p.Epoch != m.node.Epoch && m.store.Inbox.Alone()
 	m.resumeAt(slot, b, user, p.Stored, earlier, ack)
 	g := m.table.box(slot, toGroups)
 	switch {
@@ -65,8 +65,8 @@ func (m *Mailboxes) resumeAt(slot uint32, b *mailbox, user string, seq uint64, e
 	}
 	b.resume(seq)
 	b.unacked = ack
-	b.earlier = earlier && seq > m.node.Inbox.Began()
-	if ack && !b.earlier && seq <= m.shards.reader(b.shard).Last() && m.node.Inbox.FollowsKnown(user) {
+	b.earlier = earlier && seq > m.store.Inbox.Began()
+	if ack && !b.earlier && seq <= m.shards.reader(b.shard).Last() && m.store.Inbox.FollowsKnown(user) {
 		m.acks.acknowledge(slot, b)
 	}
 }

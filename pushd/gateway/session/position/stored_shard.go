@@ -12,10 +12,10 @@ import (
 // shards knows the shard of each name, and reports the loop's names to the shards.
 type shards struct {
 	conns    *conn.Records
-	node     *conn.Shared
+	store    *conn.Store
 	groupsOf func(*conn.Conn) []string
 
-	layout   store.Layout // nil without Shared.Layout; see Relayout
+	layout   store.Layout // nil without conn.Store.Layout; see Relayout
 	tracking bool         // the loop reports its names to layout
 }
 
@@ -29,7 +29,7 @@ func (s *shards) shardOf(name string) store.Shard {
 // reader returns what the node has read of a shard.
 func (s *shards) reader(shard store.Shard) store.Reader {
 	if s.layout == nil {
-		return s.node.Inbox
+		return s.store.Inbox
 	}
 	return s.layout.Reader(shard)
 }
@@ -55,8 +55,8 @@ func (s *shards) shardFor(slot uint32, tag uint64) store.Shard {
 func (m *Mailboxes) Relayout() {
 	old := m.shards.layout
 	tracked := m.shards.tracking
-	m.shards.layout = m.node.Layout()
-	if m.node.Inbox.Keeps() {
+	m.shards.layout = m.store.Layout()
+	if m.store.Inbox.Keeps() {
 		m.shards.track()
 	}
 	for slot := uint32(1); old.Moves() != m.shards.layout.Moves() && slot < m.conns.High(); slot++ {

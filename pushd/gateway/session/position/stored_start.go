@@ -11,7 +11,7 @@ import (
 // Such a position cannot lie past the end that the store had when this run began, unless the
 // store was restored from a copy in between.
 func (r *backlog) checkEarlier(slot uint32, c *conn.Conn, b *mailbox) bool {
-	switch began := r.node.Inbox.Began(); {
+	switch began := r.store.Inbox.Began(); {
 	case began == 0:
 		r.retryAfter(slot, b, r.loop.TickEvery())
 	case b.At > began:

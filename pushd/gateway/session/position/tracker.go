@@ -19,7 +19,10 @@ import (
 // Tracker keeps the positions of one loop's connections.
 type Tracker struct {
 	conns  *conn.Records
-	node   *conn.Shared
+	node   *conn.Core
+	store  *conn.Store
+	access *conn.Access
+	others conn.Others // nil if the node stands alone
 	loop   *reactor.Loop
 	queues *queue.Set
 	out    *output.Writer
@@ -48,22 +51,23 @@ type state struct {
 type JoinFunc func(slot uint32, c *conn.Conn, group string, origin router.Origin) error
 
 // New returns the tracker of a loop. Attach must follow.
-func New(r *conn.Records, out *output.Writer, groups *router.Members, record *instrument.History) (*Tracker, error) {
+func New(r *conn.Records, messages *conn.Store, access *conn.Access, fleet conn.Fleet, out *output.Writer, groups *router.Members, record *instrument.History) (*Tracker, error) {
 	t := &Tracker{
 		conns: r, node: r.Node(), loop: r.Loop, queues: r.Queues, out: out, groups: groups,
+		store: messages, access: access, others: fleet.Others,
 		states:    conn.NewColumn[state](r),
 		replaying: map[uint32]bool{},
 		recalls:   map[push.Handle]*recall{},
 		resends:   map[uint32]resend{},
 	}
-	t.follows = &follows{conns: r, node: r.Node(), tracker: t}
+	t.follows = &follows{conns: r, node: r.Node(), store: messages, tracker: t}
 	stored, err := newMailboxes(t, record)
 	if err != nil {
 		return nil, err
 	}
 	t.stored = stored
 	t.follows.stored = stored
-	t.retries = retries{node: t.node, bySlot: map[uint32]map[messageID]*firstAttempt{}}
+	t.retries = retries{node: t.node, window: fleet.DedupWindow, bySlot: map[uint32]map[messageID]*firstAttempt{}}
 	t.logs = &GroupLogs{
 		conns: r, node: r.Node(), loop: r.Loop, queues: r.Queues, tracker: t, out: out,
 		starting: map[push.Handle][]*groupReplay{},
@@ -135,11 +139,11 @@ func (t *Tracker) Leave(slot uint32, c *conn.Conn) {
 // Announce pauses a connection's output until the other nodes route the messages of these users and groups to this
 // node. So a client that has its hello or ok can be reached from every node.
 func (t *Tracker) Announce(slot uint32, users, groups []string) {
-	if t.node.Others == nil {
+	if t.others == nil {
 		return
 	}
 	h := t.conns.Handle(slot)
-	waits := t.node.Others.Announce(users, groups, func(confirmed bool) {
+	waits := t.others.Announce(users, groups, func(confirmed bool) {
 		t.loop.Call(func() {
 			t.out.Unpause(h)
 			if !confirmed {

@@ -32,7 +32,7 @@ func TestClientThatDisconnectsBeforeJoiningItsFollowedGroups(t *testing.T) {
 	f := func(name string, s scenario) {
 		t.Run(name, func(t *testing.T) {
 			in := &followsInbox{sessiontest.LateStore{Acks: map[string]uint64{}}, s.follows}
-			r := sessiontest.StartWith(t, false, func(shared *conn.Shared) { shared.Inbox, shared.Others = in, s.peers })
+			r := sessiontest.StartWith(t, false, func(shared *conn.Shared) { shared.Store.Inbox, shared.Fleet.Others = in, s.peers })
 			c := r.WS("user=u&resume=1" + s.last)
 			r.Send("u", "1", slab.Meta{})
 			pos := c.ExpectData("1").Str("pos")

@@ -19,7 +19,8 @@ const requestCost = 4 * bridge.BufferSize
 // Requests holds the API requests of one loop.
 type Requests struct {
 	conns    *conn.Records
-	node     *conn.Shared
+	node     *conn.Core
+	bridge   *bridge.Bridge // nil if the client listeners serve no API
 	out      *output.Writer
 	next     func(slot uint32, c *conn.Conn, input []byte)
 	bySlot   map[uint32]*request
@@ -35,13 +36,13 @@ type request struct {
 }
 
 // New returns the requests of a loop. next makes a connection wait for a request that starts with input.
-func New(r *conn.Records, out *output.Writer, next func(slot uint32, c *conn.Conn, input []byte)) *Requests {
-	return &Requests{conns: r, node: r.Node(), out: out, next: next, bySlot: map[uint32]*request{}, buf: make([]byte, tlsconn.RecordMax)}
+func New(r *conn.Records, api *bridge.Bridge, out *output.Writer, next func(slot uint32, c *conn.Conn, input []byte)) *Requests {
+	return &Requests{conns: r, node: r.Node(), bridge: api, out: out, next: next, bySlot: map[uint32]*request{}, buf: make([]byte, tlsconn.RecordMax)}
 }
 
 // MayReceive reports whether the next input of a connection may be for the API.
 func (q *Requests) MayReceive(c *conn.Conn) bool {
-	return q.node.Bridge != nil && (c.State() == conn.StateHandshake || c.State() == conn.StateProxy)
+	return q.bridge != nil && (c.State() == conn.StateHandshake || c.State() == conn.StateProxy)
 }
 
 // Begin relays the request at the start of input. It returns false if the loop has too many requests.
@@ -51,9 +52,9 @@ func (q *Requests) Begin(slot uint32, c *conn.Conn, input []byte) bool {
 		return false
 	}
 	r := q.add(slot, c, input)
-	r.running = q.node.Bridge.Enter()
+	r.running = q.bridge.Enter()
 	if r.running {
-		go q.node.Bridge.Serve(r.pipe) // ended by the server's timeouts, or by Release
+		go q.bridge.Serve(r.pipe) // ended by the server's timeouts, or by Release
 	}
 	return true
 }
@@ -134,7 +135,7 @@ func (q *Requests) Release(slot uint32) {
 	q.conns.Conn(slot).Clear(conn.FlagRelayed)
 	r.pipe.Disconnect()
 	if r.running {
-		q.node.Bridge.Leave()
+		q.bridge.Leave()
 	}
 }
 
@@ -145,12 +146,12 @@ func (q *Requests) Tick() {
 		switch {
 		case c.State() != conn.StateHandshake || c.Is(conn.FlagDead):
 		case !r.running:
-			if !q.node.Bridge.Paused() {
+			if !q.bridge.Paused() {
 				q.restart(slot, c)
 			}
 		case c.Is(conn.FlagBlocked) && time.Duration(q.conns.Loop.Now()-r.writable) > q.node.Knobs.HandshakeTimeout.Get():
 			q.out.End(slot, output.Abort, push.CloseHandshakeTimeout, "the client does not read the response to its API request")
-		case q.node.Bridge.Paused() || q.draining:
+		case q.bridge.Paused() || q.draining:
 			r.pipe.InterruptStream()
 		}
 	}

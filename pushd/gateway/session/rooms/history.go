@@ -65,7 +65,7 @@ func (s *Set) History(slot uint32, cmd *protocol.Command) (code string, err erro
 	switch {
 	case !allowed && !resume:
 		return "forbidden", fmt.Errorf("clients may not fetch the history of group %q: add it to the knob groups.history", r.group)
-	case s.backend.Look == nil || !s.node.Inbox.Keeps():
+	case s.backend.Look == nil || !s.inbox.Keeps():
 		return "no_inbox", errors.New("the fleet has no message store; start a node with --inbox 1")
 	case own >= readsPerConn || len(s.reads) >= readsPerLoop:
 		return "busy", errors.New("too many history requests are in progress: try again")

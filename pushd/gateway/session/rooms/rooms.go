@@ -26,7 +26,8 @@ type Node struct {
 // Set is the seats of a loop's connections.
 type Set struct {
 	conns   *conn.Records
-	node    *conn.Shared
+	node    *conn.Core
+	inbox   conn.Inbox // nil on a node that can have no store
 	loop    *reactor.Loop
 	queues  *queue.Set
 	backend Node
@@ -50,8 +51,8 @@ type seat struct {
 }
 
 // New returns a set without seats.
-func New(r *conn.Records, out *output.Writer) *Set {
-	s := &Set{conns: r, node: r.Node(), loop: r.Loop, queues: r.Queues, out: out, seats: map[uint32][]*seat{}}
+func New(r *conn.Records, inbox conn.Inbox, out *output.Writer) *Set {
+	s := &Set{conns: r, node: r.Node(), inbox: inbox, loop: r.Loop, queues: r.Queues, out: out, seats: map[uint32][]*seat{}}
 	s.audiences, s.waiting = map[string]*audience{}, map[*seat]struct{}{}
 	return s
 }

@@ -17,7 +17,7 @@ func TestPassesSurviveAHandoverAndEndWithTheMembership(t *testing.T) {
 		r.Rooms.SetPass(1, "a", pass)
 		r.Rooms.SetPass(1, "b", pass)
 		r.Rooms.Leave(1, "a")
-		next := rooms.New(r.Conns, r.Out)
+		next := rooms.New(r.Conns, nil, r.Out)
 		err := next.TakeOver(1, r.Rooms.HandOver(1))
 		if err != nil || next.Member(1, "a") != "" || next.Pass(1, "b") != pass {
 			t.Errorf("passes %+v and %+v, error %v", next.Pass(1, "a"), next.Pass(1, "b"), err)

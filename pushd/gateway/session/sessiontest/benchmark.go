@@ -35,8 +35,8 @@ func DeliverOn(b *testing.B, r *Rig) {
 			before := r.Conns.Totals.Writes
 			for range batch {
 				r.Node.Messages.Retain(ref, 1)
-				if r.Node.Tap.Active() {
-					r.Node.Tap.Publish(&mirrored)
+				if r.Node.Meters.Tap.Active() {
+					r.Node.Meters.Tap.Publish(&mirrored)
 				}
 				t.Item(&reactor.Item{H: r.Conns.Handle(1), Msg: ref})
 				t.Turn()

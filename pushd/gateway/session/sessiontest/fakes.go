@@ -209,5 +209,5 @@ func GatewayRig(t *testing.T, known ...string) (*Rig, *GatewayStore) {
 	for _, name := range known {
 		in.known[name] = true
 	}
-	return StartWith(t, false, func(s *conn.Shared) { s.Inbox = in }), in
+	return StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox = in }), in
 }

@@ -64,17 +64,20 @@ func StartWith(t testing.TB, proxied bool, tweak func(*conn.Shared), set ...stri
 func StartOn(t testing.TB, c reactor.Config, proxied bool, tweak func(*conn.Shared), set ...string) *Rig {
 	t.Helper()
 	reg := knob.NewRegistry()
-	s := &conn.Shared{Epoch: "test1", Clock: reactor.NewClock(), Receipts: receipt.NewTable(64), Closed: stats.NewClosed(256),
-		Tracer: trace.New(), Knobs: conn.NewKnobs(reg, 1000), QueueKnobs: queue.NewKnobs(reg), RouterKnobs: router.NewKnobs(reg),
-		ProxyTrusted: []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}}
-	s.Tap = tap.New(tap.Config{Knobs: tap.NewKnobs(reg), Clock: s.Clock.Now, Wall: s.Clock.Wall, Loops: 1, Node: "test", Build: "test"})
+	s := conn.NewShared(conn.Core{Epoch: "test1", Clock: reactor.NewClock(),
+		Knobs: conn.NewKnobs(reg, 1000), QueueKnobs: queue.NewKnobs(reg), RouterKnobs: router.NewKnobs(reg)})
+	s.Receipts = receipt.NewTable(64)
+	s.Meters.Closed = stats.NewClosed(256)
+	s.Meters.Tracer = trace.New()
+	s.Networks.Proxies = []netip.Prefix{netip.MustParsePrefix("127.0.0.1/32")}
+	s.Meters.Tap = tap.New(tap.Config{Knobs: tap.NewKnobs(reg), Clock: s.Clock.Now, Wall: s.Clock.Wall, Loops: 1, Node: "test", Build: "test"})
 	past, err := history.New(history.Config{Clock: s.Clock.Now})
 	if err != nil {
 		t.Fatal(err)
 	}
 	past.Resize(16 << 20)
 	t.Cleanup(func() { past.Close() })
-	s.History = past
+	s.Meters.History = past
 	rk := reactor.NewKnobs(reg)
 	settings := map[string]string{}
 	for i := 0; i+1 < len(set); i += 2 {
@@ -124,7 +127,7 @@ func StartOn(t testing.TB, c reactor.Config, proxied bool, tweak func(*conn.Shar
 		if c := s.Router.Counts(); c.Users != 0 || c.Links != 0 || c.Groups != 0 {
 			t.Errorf("register not empty when all connections are closed: %+v", c)
 		}
-		if n := s.Open.Load(); n != 0 {
+		if n := s.Counts.Open.Load(); n != 0 {
 			t.Errorf("%d connections counted open", n)
 		}
 		s.Router.Close()
@@ -223,7 +226,7 @@ func (r *Rig) Eventually(what string, f func() bool) {
 }
 
 func (r *Rig) Closed(why push.CloseReason) func() bool {
-	return func() bool { return len(r.Node.Closed.List(why, 0)) > 0 }
+	return func() bool { return len(r.Node.Meters.Closed.List(why, 0)) > 0 }
 }
 
 // Frame is any JSON object from the node.

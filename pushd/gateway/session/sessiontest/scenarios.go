@@ -100,7 +100,7 @@ func (claimTokens) Verify(token string, _ time.Duration) (auth.Identity, error) 
 
 func TokenRig(t *testing.T) *Rig {
 	return StartWith(t, false, func(s *conn.Shared) {
-		s.Verifier, s.Apps = claimTokens{}, apps.New(knob.NewRegistry(), []string{"shop", "chat"})
+		s.Access.Verifier, s.Apps = claimTokens{}, apps.New(knob.NewRegistry(), []string{"shop", "chat"})
 	})
 }
 
