@@ -20,7 +20,7 @@ def parse():
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     names = lambda text: text.split(",")
     p.add_argument("--rows", type=names, default=list(rows.ROWS), help="some of " + ",".join(rows.ROWS))
-    p.add_argument("--servers", type=names, help="some of pushd,other,floor,mosquitto,nginx,nats-server,bun")
+    p.add_argument("--servers", type=names, help="some of pushd,other,floor,mosquitto,nginx,nats-server,nats-tls,bun")
     p.add_argument("--rounds", type=int, default=3, help="turns of each server in each row (3)")
     p.add_argument("--conns", type=int, default=10000, help="clients of each server, at most 18000 (10000)")
     p.add_argument("--window", type=float, default=1, help="seconds of a turn at 1,000 messages/s; scales the other rows too (1)")
@@ -31,7 +31,7 @@ def parse():
     p.add_argument("--redraw", action="store_true", help="measure nothing; make the table and the chart from --results")
     options = p.parse_args()
     if set(options.rows) - set(rows.ROWS): p.error("--rows takes " + ",".join(rows.ROWS))
-    if set(options.servers or ()) - {"pushd", "other", "floor", "mosquitto", "nginx", "nats-server", "bun"}: p.error("--servers has an unknown name")
+    if set(options.servers or ()) - {"pushd", "other", "floor", "mosquitto", "nginx", "nats-server", "nats-tls", "bun"}: p.error("--servers has an unknown name")
     if options.rounds < 1 or not 1 <= options.conns <= 18000 or options.window < 0.01: p.error("--rounds, --conns or --window is out of range")
     if options.other and not os.access(options.other, os.X_OK): p.error("--other is not a program")
     return options

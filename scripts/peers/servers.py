@@ -208,8 +208,11 @@ class Mosquitto(Server):
 class Nats(Server):
     rows, answers = ("stream", "stream-full", "broadcast", "p99", "hot", "fleet", "fleet-full"), False
 
+    def settings(self) -> str:
+        return 'ping_interval: "1h"\nlog_file: "%s/log"\n' % self.dir
+
     def launch(self):
-        conf = self.configure('ping_interval: "1h"\nlog_file: "%s/log"\n' % self.dir)
+        conf = self.configure(self.settings())
         route = lambda n: "nats://127.0.0.1:%d" % (self.port + 10 + n)
         for n in range(3 if self.scene == "fleet" else 1):
             cluster = ("--cluster_name", "bench", "--cluster", route(n), "--routes", route(0)) if self.scene == "fleet" else ()
@@ -231,8 +234,16 @@ class Nats(Server):
     caller, cast = stream, line
 
 
+class NatsWithTLS(Nats):
+    """A cluster that encrypts the routes between its servers, as pushd does."""
+    rows = "fleet", "fleet-full"
+
+    def settings(self) -> str:
+        return super().settings() + 'cluster {tls {cert_file: "%s/cert.pem", key_file: "%s/key.pem", ca_file: "%s/cert.pem"}}\n' % ((self.work,) * 3)
+
+
 def peers(work):
     """Each peer; its program is None if it is not installed."""
     find = lambda name: shutil.which(name, path=os.environ["PATH"] + ":/usr/sbin")
     return [Mosquitto("mosquitto", find("mosquitto"), work), Nginx("nginx", find("nginx") if os.path.exists(NCHAN) else None, work),
-            Nats("nats-server", find("nats-server"), work), Bun("bun", find("bun"), work)]
+            Nats("nats-server", find("nats-server"), work), NatsWithTLS("nats-tls", find("nats-server"), work), Bun("bun", find("bun"), work)]
