@@ -1,8 +1,8 @@
 """The measurements. Each takes a server, its crowd and the options, and returns one figure."""
-import collections, math, socket, threading, time
+import argparse, collections, math, socket, threading, time
 from bench_lib import cpu, data, drain
 from crowd import Crowd, arrive
-from servers import until
+from servers import Server, until
 
 RATE, GROUP, PROBED = 1000, b"all", 20
 
@@ -100,6 +100,10 @@ def broadcast(server, crowd, options):
     return cost(server, crowd, count * crowd.size, 1e6, lambda: casts(server, crowd, s, count))
 
 
+def stamped() -> bytes:
+    return (b'"^%d^' % time.monotonic_ns()).ljust(199, b"x") + b'"'
+
+
 def p99(server, crowd, options):
     probed, done, failed = Crowd(server, crowd.size, PROBED), threading.Event(), []
     streams = hasattr(server, "stream")
@@ -117,8 +121,8 @@ def p99(server, crowd, options):
         crowd.got.value = 0
         threading.Thread(target=cast, daemon=True).start()
         for i in paced(len(probed.delays)):
-            to, stamp = b"u-%d" % (crowd.size + i % PROBED), (b'"^%d^' % time.monotonic_ns()).ljust(199, b"x") + b'"'
-            s.sendall((server.line if streams else server.call)(to, stamp))  # without waiting for an answer
+            to = b"u-%d" % (crowd.size + i % PROBED)
+            s.sendall((server.line if streams else server.call)(to, stamped()))  # without waiting for an answer
             sent += 1
             if done.is_set(): break
         done.wait()
@@ -127,6 +131,20 @@ def p99(server, crowd, options):
         return sorted(probed.delays[:sent])[math.ceil(sent * 0.99) - 1]
     finally:
         if not streams: s.shutdown(socket.SHUT_WR)
+        probed.stop()
+
+
+def latency(server: Server, crowd: Crowd, options: argparse.Namespace) -> float:
+    """The p99 delay of a steady stream, in ms."""
+    probed = Crowd(server, crowd.size, PROBED)
+    count = min(int(options.window * RATE), len(probed.delays))
+    try:
+        time.sleep(0.5)  # a NATS cluster does not confirm that all its servers know a subscription
+        for i in paced(count):
+            crowd.stream.sendall(server.line(b"u-%d" % (crowd.size + i % PROBED), stamped()))
+        arrive(probed.probes, count)
+        return sorted(probed.delays[:count])[math.ceil(count * 0.99) - 1]
+    finally:
         probed.stop()
 
 
@@ -175,5 +193,6 @@ ROWS = {
     "accept": Row("empty", accept, "Accepting WebSockets", "CPU-s per 10,000"),
     "hot": Row("hot", hot, "Hot group, 1,000/s", DELIVERIES),
     "fleet": Row("fleet", stream, "Three nodes, 1,000/s", MESSAGES),
+    "fleet-p99": Row("fleet", latency, "Three nodes, 1,000/s, p99 latency", "ms"),
     "fleet-full": Row("fleet", stream_full, "Three nodes, full rate", MESSAGES),
 }

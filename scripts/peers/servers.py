@@ -100,7 +100,7 @@ class Floor(Server):
 
 
 class Pushd(Floor):
-    rows = "accept", "stream", "stream-full", "post", "pipelined", "tls", "broadcast", "p99", "hot", "fleet", "fleet-full"
+    rows = "accept", "stream", "stream-full", "post", "pipelined", "tls", "broadcast", "p99", "hot", "fleet", "fleet-p99", "fleet-full"
 
     def node(self, n, *flags):
         port, state = self.port + 4 * n, "%s/%d" % (self.dir, n)
@@ -206,7 +206,7 @@ class Mosquitto(Server):
 
 
 class Nats(Server):
-    rows, answers = ("stream", "stream-full", "broadcast", "p99", "hot", "fleet", "fleet-full"), False
+    rows, answers = ("stream", "stream-full", "broadcast", "p99", "hot", "fleet", "fleet-p99", "fleet-full"), False
 
     def settings(self) -> str:
         return 'ping_interval: "1h"\nlog_file: "%s/log"\n' % self.dir
@@ -236,7 +236,7 @@ class Nats(Server):
 
 class NatsWithTLS(Nats):
     """A cluster that encrypts the routes between its servers, as pushd does."""
-    rows = "fleet", "fleet-full"
+    rows = "fleet", "fleet-p99", "fleet-full"
 
     def settings(self) -> str:
         return super().settings() + 'cluster {tls {cert_file: "%s/cert.pem", key_file: "%s/key.pem", ca_file: "%s/cert.pem"}}\n' % ((self.work,) * 3)
