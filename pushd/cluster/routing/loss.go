@@ -201,9 +201,11 @@ func (ls *losses) outdatedMarkers(gateway *peer) (m markers) {
 		return m
 	}
 	// The records that carry these times may be delayed, and the gateway may have given up the link first.
-	// An earlier message counts too: it can reach a client's previous node after the client has resumed at this gateway.
-	silence := ls.host.Limits().Silence
+	now, silence := ls.host.Now(), ls.host.Limits().Silence
 	from := o.downAt - silence
+	if now-ls.view.SteadyFor(now) > from { // this owner has doubted itself early in the outage; see also owner.markLate
+		from += silence / 2
+	}
 	for _, recent := range ls.relied.all {
 		recent.mark(&m, max(1, from), o.failedAt-silence)
 	}

@@ -20,22 +20,25 @@ func TestMessageJustBeforeAnOutageIsMarked(t *testing.T) {
 	}
 }
 
-// The message is still on its way to a client's previous node when the client resumes through the next owner.
-func TestMessageBeforeTheOwnerDoubtsItselfIsMarked(t *testing.T) {
-	w := newWorld(t, 1, 3)
-	owner, name := w.nodes[0], ownedBy(w.nodes[0])
-	w.run(2 * silence)
-	owner.isolated = true
-	failedAt := w.now
-	w.run(time.Second / 4)
-	owner.send(name, 0)
-	w.run(silence - time.Second/2)
-	if owner.view.SteadyFor(w.now) >= silence {
-		t.Fatal("the owner has not doubted itself")
+// A client can resume at another gateway, through the next owner, while a message is on its way to its previous one.
+func TestOnlyUnconfirmedMessagesAreMarkedWhenTheOwnerDoubtsItself(t *testing.T) {
+	f := func(confirmed bool) {
+		t.Helper()
+		w := newWorld(t, 1, 3)
+		owner := w.nodes[0]
+		c := w.nodes[1].connect(ownedBy(owner))
+		w.run(2 * silence)
+		owner.isolated = !confirmed
+		owner.send(c.name, 0)
+		w.run(time.Second / 4)
+		owner.isolated = true
+		owner.send(0, 0) // shows the owner that it is cut off
+		w.run(2 * silence)
+		_, marked := owner.byName[w.nodes[2].name].unconfirmed().names[c.name]
+		if marked == confirmed {
+			t.Errorf("confirmed: %t, marked for another gateway: %t", confirmed, marked)
+		}
 	}
-	gateway := owner.byName[w.nodes[1].name]
-	gateway.outdated = outage{failedAt: failedAt, downAt: failedAt + silence}
-	if _, marked := owner.losses.outdatedMarkers(gateway).names[name]; !marked {
-		t.Error("the message has no marker")
-	}
+	f(false)
+	f(true)
 }

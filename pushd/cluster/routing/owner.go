@@ -218,6 +218,9 @@ type fanOut struct {
 	batch   *Batch
 	answer  Answer
 	waiting int
+
+	reliedAt time.Duration // when the messages went only to the subscribed gateways; 0 if they went to all
+	sent     []group[int]  // the indexes of each gateway's messages
 }
 
 func (ow *owner) onPublish(from *peer, b *Batch) {
@@ -241,6 +244,9 @@ func (ow *owner) fanOut(f *fanOut) {
 	}
 	now := ow.host.Now()
 	trusting := ow.steadyFor(now) >= ow.host.Limits().Silence // otherwise gateways may have subscribed elsewhere
+	if trusting {
+		f.reliedAt = now
+	}
 	ow.preload(f.batch.Messages)
 	out := grouping[int]{size: ow.shareOf(len(f.batch.Messages))}
 	for i := range f.batch.Messages {
@@ -255,6 +261,7 @@ func (ow *owner) fanOut(f *fanOut) {
 			out.add(ow.bySlot[s], i)
 		}
 	}
+	f.sent = out.groups
 	for _, g := range out.groups {
 		ow.deliverAt(g.peer, f, g.items)
 	}
@@ -332,12 +339,45 @@ func (ow *owner) deliverAt(gateway *peer, f *fanOut, which []int) {
 	}
 }
 
+// markLate covers messages that were still under way when this owner doubted itself. Their client may meanwhile have
+// resumed without them, through the next owner, at a gateway to which they did not go.
+func (ow *owner) markLate(f *fanOut) {
+	now := ow.host.Now()
+	if f.reliedAt == 0 || now-ow.steadyFor(now) <= f.reliedAt {
+		return
+	}
+	for _, p := range ow.sorted {
+		missed := f.sentOnlyToOthers(p)
+		if len(missed) > 0 && p != ow.self && !p.state.Left() {
+			ow.losses.markLost(p, missed)
+		}
+	}
+}
+
+func (f *fanOut) sentOnlyToOthers(gateway *peer) []Message {
+	var own, others []int
+	for _, g := range f.sent {
+		if g.peer == gateway {
+			own = g.items
+		} else {
+			others = append(others, g.items...)
+		}
+	}
+	slices.Sort(others)
+	others = slices.DeleteFunc(slices.Compact(others), func(i int) bool {
+		_, found := slices.BinarySearch(own, i)
+		return found
+	})
+	return pick(f.batch.Messages, others)
+}
+
 func (ow *owner) partDone(f *fanOut) {
 	f.waiting--
 	if f.waiting > 0 {
 		return
 	}
 	ow.serving--
+	ow.markLate(f)
 	ow.ids.remember(f)
 	ow.sendAnswer(f.from, &f.answer, !f.batch.Patient)
 }
