@@ -91,6 +91,16 @@ func (s *soleStore) crashAfter(change func()) {
 	s.must(natsformat.Format{}.RemoveIndex(filepath.Dir(path), "S"))
 }
 
+func (s *soleStore) restartWithEmptyCache() {
+	until(s.t, "a start reads no records for deduplication", func() bool {
+		info, err := s.stream.Info(s.t.Context())
+		return err == nil && time.Since(info.State.LastTime) > info.Config.Duplicates
+	})
+	end(s.t, s.engine)
+	s.start()
+	s.engine.SaveCheckpoint()
+}
+
 func (s *soleStore) expectLoss(want bool) {
 	s.t.Helper()
 	stream, err := s.js.Stream(s.t.Context(), "S")
@@ -142,13 +152,7 @@ func TestReadOfAMissingBlockIsALoss(t *testing.T) {
 	t.Parallel()
 	f := func(damage func(path string) error) {
 		s := newSoleStore(t, 0)
-		until(t, "a start reads no records for deduplication", func() bool {
-			info, err := s.stream.Info(t.Context())
-			return err == nil && time.Since(info.State.LastTime) > info.Config.Duplicates
-		})
-		end(t, s.engine) // empties the server's cache
-		s.start()
-		s.engine.SaveCheckpoint()
+		s.restartWithEmptyCache()
 		s.must(damage(s.blocks()[1]))
 		until(t, "the server has dropped the block", func() bool {
 			stream, err := s.js.Stream(t.Context(), "S")

@@ -86,7 +86,8 @@ type Engine struct {
 	capacity int64 // bytes that the disk had for streams at the start
 	storeMax int64 // the same, but at least the sum of the streams' limits
 
-	reopening bool // under reloads
+	reopens   sync.Mutex // held by reopen
+	reopening bool       // under reloads
 	isolation isolation
 
 	held        atomic.Bool    // see HoldStore

@@ -14,7 +14,9 @@ type Format interface {
 	HasClusterState(root string) bool
 	MakeStandalone(root string) error
 	FindDamage(root string, replica bool, proceed func() bool) map[string]error
+	NeedsSalvage(finding error) bool
 	Salvage(root, stream string) error
+	SalvageLogs(root string) error
 	ConfigDamaged(root, stream string) bool
 	RestoreConfig(root, stream string, text []byte) error
 	BlockSizes(root, stream string) (map[string]int64, error)

@@ -40,6 +40,8 @@ func (e *Engine) report(o *server.JSzOptions) (*server.JSInfo, error) {
 
 // reopen closes all streams, calls whileClosed, and opens them again. Connections of clients stay open.
 func (e *Engine) reopen(whileClosed func()) error {
+	e.reopens.Lock()
+	defer e.reopens.Unlock()
 	if e.CanStepDown() { // otherwise the isolation can interrupt the transfer, and an election takes seconds
 		ctx, cancel := context.WithTimeout(context.Background(), stepDownMax)
 		defer cancel()

@@ -87,32 +87,32 @@ func (e *Engine) marker(stream string) string {
 	return filepath.Join(e.cfg.Store.Dir, markerPrefix+stream)
 }
 
-// verifyBeforeStart finds damage before the server can serve or truncate it, and discards damaged
-// replicas that the other two nodes can replace.
-func (e *Engine) verifyBeforeStart(dir string) {
+// verifyClosed finds damage before the server can serve or truncate it, and makes the streams safe to open. Without
+// readBlocks, it acts only on earlier findings.
+func (e *Engine) verifyClosed(dir string, readBlocks bool) {
 	s := e.cfg.Store
+	replica := filepath.Base(dir) == dirTogether
 	found := map[string]error{}
 	var saved map[string]checkpoint
-	if !s.Resumed {
-		found = s.Format.FindDamage(dir, s.Copies != "", func() bool { return true })
-		if s.Copies == "" {
+	if readBlocks {
+		found = s.Format.FindDamage(dir, replica, func() bool { return true })
+		if !replica {
 			saved = e.checkMetadata(dir, found)
 		}
 	}
 	e.addMarked(found)
 	e.noteDamage(maps.Clone(found)) // before the evidence is removed
-	if err := e.salvage(dir, saved, found); err != nil {
+	if err := errors.Join(e.salvage(dir, saved, found), s.Format.SalvageLogs(dir)); err != nil {
 		e.cfg.Log.Error("cannot save the intact data of the damaged store: check the disk", "err", err)
 	}
-	if s.Copies == "" {
-		if err := e.addMissingBeforeStart(dir, saved, found); err != nil {
-			e.cfg.Log.Warn("cannot check the store for truncated or deleted files: check the disk", "err", err)
-		}
-		e.noteDamage(found)
-		e.logUnrecorded(e.recordLossBeforeStart(dir))
+	if replica {
 		return
 	}
-	e.discard(dir, e.replaceable())
+	if err := e.addMissingBeforeStart(dir, saved, found); err != nil {
+		e.cfg.Log.Warn("cannot check the store for truncated or deleted files: check the disk", "err", err)
+	}
+	e.noteDamage(found)
+	e.logUnrecorded(e.recordLossBeforeStart(dir))
 }
 
 // addMarked adds the findings that are still in marker files. They take precedence, because they may have left no other trace.
@@ -133,6 +133,10 @@ func (e *Engine) verify(dir string, proceed func() bool) {
 		complete = proceed()
 		return complete
 	})
+	if complete && slices.ContainsFunc(slices.Collect(maps.Values(found)), e.cfg.Store.Format.NeedsSalvage) && e.writes() {
+		e.reopenToSalvage(dir)
+		return
+	}
 	e.addMarked(found)
 	if e.cfg.Store.Copies != "" || !complete {
 		e.noteDamage(found)
@@ -141,6 +145,16 @@ func (e *Engine) verify(dir string, proceed func() bool) {
 	e.addMissingWhileRunning(dir, found)
 	e.noteDamage(found)
 	e.logUnrecorded(e.recordLossWhileRunning())
+}
+
+// reopenToSalvage removes damage that the next read of its block would turn into an endless allocation.
+func (e *Engine) reopenToSalvage(dir string) {
+	e.saveCheckpoint()
+	e.checkpoints.mu.Lock()
+	defer e.checkpoints.mu.Unlock()
+	if err := e.reopen(func() { e.verifyClosed(dir, true) }); err != nil {
+		e.cfg.Log.Error("cannot reopen the damaged store: check the disk, and restart the node", "err", err)
+	}
 }
 
 func (e *Engine) logUnrecorded(err error) {

@@ -24,7 +24,9 @@ func (e *Engine) watchRoom(dir string) {
 			return
 		case <-tick.C:
 		}
+		e.reopens.Lock() // closed streams would look like a full disk
 		writes := e.writes()
+		e.reopens.Unlock()
 		e.disk.update(func(w *diskWatch) { w.last.Failed = !writes })
 		if writes {
 			full, off = false, false

@@ -4,6 +4,8 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"runtime"
+	"runtime/metrics"
 	"testing"
 	"time"
 
@@ -28,9 +30,74 @@ func overwrite(path string, from int, value byte) error {
 	})
 }
 
-// A regression can exhaust the machine's memory: investigate it under "ulimit -d 1500000".
+// limitHeap ends the process before a server that has loaded a damaged block can exhaust the machine's memory.
+func limitHeap(t *testing.T) {
+	runtime.GC() // an earlier test leaves that much garbage
+	go func() {  // ends with the test
+		heap := []metrics.Sample{{Name: "/memory/classes/heap/objects:bytes"}}
+		for t.Context().Err() == nil {
+			metrics.Read(heap)
+			if heap[0].Value.Uint64() > 1<<30 {
+				panic("the heap has grown beyond 1 GiB")
+			}
+			time.Sleep(20 * time.Millisecond)
+		}
+	}()
+}
+
+func (s *soleStore) expectReadable(want uint64) {
+	s.t.Helper()
+	stream, err := s.js.Stream(s.t.Context(), "S")
+	s.must(err)
+	readable := uint64(0)
+	for seq := uint64(firstPosition); seq <= s.last; seq++ {
+		if _, err := stream.GetMsg(s.t.Context(), seq); err == nil {
+			readable++
+		}
+	}
+	if readable != want {
+		s.t.Errorf("%d records are readable, want %d", readable, want)
+	}
+}
+
+func TestDamageInARunningStoreDoesNotExhaustTheMemory(t *testing.T) {
+	t.Parallel()
+	limitHeap(t)
+	f := func(name string, verifyFirst bool, wantRecords uint64, damage func(block string) error) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s := newSoleStore(t, time.Hour)
+			s.setLimits(64<<20, 3)
+			s.restartWithEmptyCache()
+			s.must(damage(s.blocks()[1]))
+			if verifyFirst {
+				s.engine.Scrub()
+			}
+			s.expectReadable(wantRecords)
+			if !verifyFirst {
+				s.engine.Scrub()
+			}
+			s.expectLoss(true)
+			s.publish(4, 1)
+		})
+	}
+	flip := func(record, offset int) func(string) error {
+		return func(block string) error {
+			return editFile(block, func(data []byte) { data[len(data)/3*record+offset] ^= 0x40 })
+		}
+	}
+	const length, position = 3, 9 // high bytes of these fields
+	f("first length, read at once", false, 6, flip(0, length))
+	f("second length, read at once", false, 7, flip(1, length))
+	f("first length", true, 6, flip(0, length))
+	f("first position", true, 8, flip(0, position))
+	f("second position", true, 8, flip(1, position))
+	f("cut in the first header", true, 6, func(block string) error { return os.Truncate(block, 10) })
+}
+
 func TestDamagedFilesAreSalvaged(t *testing.T) {
 	t.Parallel()
+	limitHeap(t)
 	f := func(name string, wantRecords uint64, damage func(blocks []string) error) {
 		for _, when := range []string{"stopped", "crashed"} {
 			t.Run(name+"/"+when, func(t *testing.T) {
@@ -44,17 +111,7 @@ func TestDamagedFilesAreSalvaged(t *testing.T) {
 				}
 				s.must(damage(s.blocks()))
 				s.start()
-				stream, err := s.js.Stream(t.Context(), "S")
-				s.must(err)
-				readable := uint64(0)
-				for seq := uint64(firstPosition); seq <= s.last; seq++ {
-					if _, err := stream.GetMsg(t.Context(), seq); err == nil {
-						readable++
-					}
-				}
-				if readable != wantRecords {
-					t.Errorf("%d records are readable, want %d", readable, wantRecords)
-				}
+				s.expectReadable(wantRecords)
 				s.expectLoss(true)
 				s.publish(4, 1)
 				s.crashAfter(func() {})
@@ -67,6 +124,7 @@ func TestDamagedFilesAreSalvaged(t *testing.T) {
 	f("middle zeroed", 6, func(b []string) error { return overwrite(b[1], 0, 0) })
 	f("middle garbage", 6, func(b []string) error { return overwrite(b[1], 0, 0xff) })
 	f("middle wrong position", 8, func(b []string) error { return editFile(b[1], func(data []byte) { data[9] ^= 1 }) })
+	f("middle wrong length", 6, func(b []string) error { return editFile(b[1], func(data []byte) { data[3] ^= 0x40 }) })
 	f("tail zeroed", 7, func(b []string) error { return overwrite(b[2], 15_000, 0) })
 	f("tail garbage", 6, func(b []string) error { return overwrite(b[2], 0, 0xff) })
 	f("all zeroed", 0, func(b []string) error {

@@ -90,7 +90,7 @@ func (e *Engine) keep(o *server.Options) (err error) {
 	if err := os.MkdirAll(o.StoreDir, 0o700); err != nil {
 		return err
 	}
-	e.verifyBeforeStart(o.StoreDir)
+	e.verifyClosed(o.StoreDir, !s.Resumed)
 	if err := e.rebooted(); err != nil {
 		e.cfg.Log.Warn("cannot check the store after a reboot; if the machine lost power, clients may skip the next few stored messages", "err", err)
 	}

@@ -77,6 +77,10 @@ func (s *Store) replay(ctx context.Context) error {
 	if s.Node == "" {
 		return errors.New("the name of its node is unknown")
 	}
+	// The streams are not salvaged: the server must cut them off at a torn record, so that the log supplies it again.
+	if err := s.Format.SalvageLogs(dir); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(ctx, replayMax)
 	defer cancel()
 	quiet := slog.New(slog.DiscardHandler) // the server complains of the missing members

@@ -17,8 +17,24 @@ import (
 // Salvage makes a damaged, closed stream safe to open. Without the index, the server verifies each block, and cuts it
 // off at its first invalid record. Salvage therefore removes the invalid records that precede valid ones.
 func (f Format) Salvage(root, stream string) error {
-	err := f.RemoveIndex(root, stream)
-	for _, path := range f.blockPaths(root, stream) {
+	return salvageFolder(filepath.Join(f.StreamsDir(root), stream))
+}
+
+// SalvageLogs is Salvage for the damaged Raft logs of a closed replica. The server loads them when it starts.
+func (Format) SalvageLogs(root string) (err error) {
+	groups, _ := os.ReadDir(raftDir(root, "")) // there are none before the first start
+	for _, group := range groups {
+		folder := raftDir(root, group.Name())
+		if findDamage(folder, true, func() bool { return true }) != nil {
+			err = errors.Join(err, salvageFolder(folder))
+		}
+	}
+	return err
+}
+
+func salvageFolder(folder string) error {
+	err := os.RemoveAll(filepath.Join(folder, blocksDir, indexFile))
+	for _, path := range blockPaths(folder) {
 		block, readErr := os.ReadFile(path)
 		err = errors.Join(err, readErr)
 		kept := validRecords(block, blockHash(path))

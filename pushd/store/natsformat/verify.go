@@ -3,6 +3,7 @@ package natsformat
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"hash"
@@ -14,7 +15,7 @@ import (
 )
 
 // FindDamage describes the damage of each stream below root, by stream name. Further damage changes the text. It
-// calls proceed before each block and stops when that returns false. The server may be running.
+// calls proceed before each block, and skips the rest of the stream when that returns false. The server may be running.
 //
 // JetStream skips a record with a wrong checksum when it reads, and after an unclean stop it cuts
 // the rest of that block off. It reports neither, and has no call that verifies a running stream.
@@ -24,30 +25,69 @@ func (f Format) FindDamage(root string, replica bool, proceed func() bool) map[s
 	found := map[string]error{}
 	streams, _ := os.ReadDir(f.StreamsDir(root)) // there are none before the first start
 	for _, s := range streams {
-		paths := f.blockPaths(root, s.Name())
-		var first error
-		total := 0
-		for i, path := range paths {
-			if !proceed() {
-				return found
-			}
-			harmless := func(tail []byte) bool { return i == len(paths)-1 && (replica || isRecordPrefix(tail)) }
-			if _, err := verifyFile(path, harmless); err == nil {
-				continue
-			}
-			if size, err := verifyFile(path, harmless); err != nil { // the server may have written during the first read
-				first = cmp.Or(first, err)
-				total += size
-				found[s.Name()] = fmt.Errorf("%w (%d bytes of the stream are damaged)", first, total)
-			}
+		if err := findDamage(filepath.Join(f.StreamsDir(root), s.Name()), replica, proceed); err != nil {
+			found[s.Name()] = err
 		}
 	}
 	return found
 }
 
-// blockPaths returns the blocks of a stream, oldest first.
-func (f Format) blockPaths(root, stream string) (paths []string) {
-	dir := filepath.Join(f.StreamsDir(root), stream, blocksDir)
+// findDamage is FindDamage for the folder of one stream or Raft group.
+func findDamage(folder string, replica bool, proceed func() bool) error {
+	paths := blockPaths(folder)
+	var first error
+	total, unsafe := 0, false
+	for i, path := range paths {
+		if !proceed() {
+			break
+		}
+		harmless := func(tail []byte) bool { return i == len(paths)-1 && (replica || isRecordPrefix(tail)) }
+		if _, err := verifyFile(path, harmless); err == nil {
+			continue
+		}
+		size, err := verifyFile(path, harmless) // the server may have written during the first read
+		first = cmp.Or(first, err)
+		total += size
+		unsafe = unsafe || Format{}.NeedsSalvage(err)
+	}
+	if first == nil {
+		return nil
+	}
+	err := fmt.Errorf("%w (%d bytes of the stream are damaged)", first, total)
+	if unsafe {
+		return unsafeToLoad{err}
+	}
+	return err
+}
+
+// unsafeToLoad marks a finding for NeedsSalvage.
+type unsafeToLoad struct{ error }
+
+// NeedsSalvage reports whether a finding of FindDamage could exhaust the memory of a server that loads the block.
+func (Format) NeedsSalvage(finding error) bool { return errors.As(finding, new(unsafeToLoad)) }
+
+// isSafeToLoad reports whether each invalid record has a usable length, and the position after that of the record before it.
+func isSafeToLoad(block []byte, h hash.Hash64) bool {
+	for previous := uint64(0); len(block) > 0; {
+		size, valid := readRecord(block, h)
+		if size == 0 {
+			return false
+		}
+		position := binary.LittleEndian.Uint64(block[4:]) &^ recordErased
+		if !valid && position != previous+1 {
+			return false
+		}
+		if position&recordTombstone == 0 {
+			previous = position
+		}
+		block = block[size:]
+	}
+	return true
+}
+
+// blockPaths returns the blocks in the folder of a stream or Raft group, oldest first.
+func blockPaths(folder string) (paths []string) {
+	dir := filepath.Join(folder, blocksDir)
 	files, _ := os.ReadDir(dir) // the engine's checkpoint reveals a missing directory
 	for _, file := range files {
 		if strings.HasSuffix(file.Name(), blockSuffix) {
@@ -74,7 +114,11 @@ func verifyFile(path string, harmless func(tail []byte) bool) (int, error) {
 	if len(tail) == 0 || harmless(tail) && firstDamage(tail, h) < 0 {
 		return 0, nil
 	}
-	return invalidBytes(tail, h), fmt.Errorf("%s: the record at byte %d fails its checksum", path, at)
+	err = fmt.Errorf("%s: the record at byte %d fails its checksum", path, at)
+	if !isSafeToLoad(block, h) {
+		err = unsafeToLoad{err}
+	}
+	return invalidBytes(tail, h), err
 }
 
 // invalidBytes counts the bytes that are not part of a valid record.

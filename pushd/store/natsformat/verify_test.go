@@ -17,6 +17,11 @@ func TestEveryFlippedBitIsFound(t *testing.T) {
 		if at := firstDamage(b, h); at != record {
 			t.Errorf("bit %d of the record at %d: damage at %d", bit-record*8, record, at)
 		}
+		offset := bit/8 - record
+		inPosition, inContents := offset >= 4 && offset < 11, offset >= recordHead
+		if safe := isSafeToLoad(b, h); inPosition && safe || inContents && !safe {
+			t.Errorf("bit %d of the record: safe to load = %t", bit-record*8, safe)
+		}
 		b[bit/8] ^= 1 << (bit % 8)
 	}
 	for cut := record; cut < record+32; cut++ {
@@ -35,6 +40,9 @@ func FuzzFirstDamage(f *testing.F) {
 		}
 		if kept := validRecords(b, h); validPrefix(kept, h) != len(kept) || len(kept) < validPrefix(b, h) {
 			t.Error("the salvaged block is invalid or too short")
+		}
+		if validPrefix(b, h) == len(b) && !isSafeToLoad(b, h) {
+			t.Error("an intact block is unsafe")
 		}
 		if at := firstDamage(b, h); at >= len(b) {
 			t.Errorf("damage at %d of %d bytes", at, len(b))
