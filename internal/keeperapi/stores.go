@@ -93,6 +93,7 @@ type StoreOffer struct {
 	Recent    bool `json:"recent,omitempty"`    // it has just started, perhaps to replace a lost node
 	Unchecked bool `json:"unchecked,omitempty"` // it has stored something before it learned that the directory is outdated
 	Sole      bool `json:"sole,omitempty"`      // pushctl store shrink has chosen its replica
+	Rebuild   bool `json:"rebuild,omitempty"`   // its replica is damaged, and the other two can supply all its streams
 	// Complete is the Store.Sealed or Replica.Filling after which the replica has had every confirmed message.
 	Complete uint64 `json:"complete,omitempty"`
 }

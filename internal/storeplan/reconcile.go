@@ -293,7 +293,16 @@ func (s shard) continuesAlone(store keeperapi.Store, n Node) bool {
 	return n.Joined && len(store.Replicas) == 1 && (r.Complete || n.Sole)
 }
 
-// replaceOne starts one empty replica in place of a lost one. The others must have every confirmed message between them.
+// mayRebuild reports whether a damaged replica may give up its data. Both other replicas must run and have caught up, so
+// a second damaged replica waits until the first has its new copy.
+func (s shard) mayRebuild(store keeperapi.Store, n Node) bool {
+	r, _ := store.On(n.Name)
+	others := slices.DeleteFunc(s.filled(store), func(other Node) bool { return other.Name == n.Name })
+	return n.Rebuild && StateOf(r, n.StoreOffer) == Current && len(others) == replicated-1
+}
+
+// replaceOne starts one empty replica in place of a lost or damaged one. The others must have every confirmed message
+// between them.
 func (s shard) replaceOne(store keeperapi.Store, revision uint64) keeperapi.Store {
 	working := s.working(store)
 	enough := len(s.filled(store)) >= replicated-1
@@ -320,7 +329,7 @@ func (s shard) replaceOne(store keeperapi.Store, revision uint64) keeperapi.Stor
 		// A node that has only stopped may return, so an idle spare does not replace it.
 		spare := slices.IndexFunc(spares, func(spare Node) bool { return running || spare.Recent })
 		switch {
-		case n.Silent || slices.Contains(namesOf(working), r.Node):
+		case n.Silent || slices.Contains(namesOf(working), r.Node) && !s.mayRebuild(store, n):
 			continue
 		case running && n.mayRunReplica():
 			store.Replicas[i] = successor(n)

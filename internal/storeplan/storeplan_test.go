@@ -207,3 +207,34 @@ func TestUseAfterTheLossOfTwoDirectories(t *testing.T) {
 		t.Errorf("%s, %v: %s", effect, no, summary(record))
 	}
 }
+
+func TestDamagedReplicasAreRebuiltOneAtATime(t *testing.T) {
+	a, b, c := with3("a", keeperapi.DataReplica), with3("b", keeperapi.DataReplica), with3("c", keeperapi.DataReplica)
+	fleet := fleetOf(a, b, c)
+	record := Reconcile(nil, fleet)
+	f := func(want string, running ...Node) {
+		t.Helper()
+		fleet.Nodes = running
+		record = Reconcile(record, fleet)
+		starting := ""
+		for _, n := range running {
+			if RoleOf(record.Of(""), n.Name, n.StoreOffer).Start != "" {
+				starting += n.Name
+			}
+		}
+		if starting != want || record.Of("").Generation != 1 || Reconcile(record, fleet) != record {
+			t.Fatalf("%q start empty, want %q: %+v", starting, want, record.Of(""))
+		}
+	}
+	a.Rebuild, b.Rebuild = true, true
+	silent := c
+	silent.Silent = true
+	f("", a, b)
+	f("", a, b, silent)
+	f("a", a, b, c)
+	started, _ := record.Of("").On("a")
+	a.Dir, a.Rebuild = started.Dir, false
+	f("", a, b, c)
+	a.Complete = record.Revision
+	f("b", a, b, c)
+}

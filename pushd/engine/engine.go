@@ -39,6 +39,8 @@ type Config struct {
 	Accepted []string // further secrets of other nodes, during a rotation
 	Login    Login    // at the NATS of URL
 
+	DamageCount uint64 // of the previous engine of this process
+
 	IgnoreWarning func(text string) bool // selects warnings of the embedded server that are not logged; may be nil
 }
 

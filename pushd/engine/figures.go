@@ -29,9 +29,7 @@ func (e *Engine) Figures() Figures {
 		}
 	}
 	if e.cfg.Store != nil {
-		e.damage.mu.Lock()
-		f.Damaged = e.damage.found
-		e.damage.mu.Unlock()
+		f.Damaged = e.DamageCount()
 		if z, err := e.report(nil); err == nil {
 			f.StoreBytes, f.StoreMax = int64(z.Store), e.storeMax
 			e.storeBytes.Store(f.StoreBytes)

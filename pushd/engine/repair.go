@@ -17,7 +17,6 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/pushfleet/pushfleet/internal/durable"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
 )
 
 // A running store is verified first after scrubFirst and then every scrubEvery, with a pause
@@ -28,7 +27,7 @@ const (
 	scrubPause = 50 * time.Millisecond
 )
 
-// consultMax limits the wait for the other replicas before a repair.
+// consultMax limits the wait for the other replicas before a rebuild.
 const consultMax = 3 * time.Second
 
 // markerPrefix, followed by a stream's name, is a file in Store.Dir that keeps the finding until the
@@ -55,6 +54,13 @@ func (e *Engine) Damage() error {
 		return nil
 	}
 	return streams[slices.Min(slices.Collect(maps.Keys(streams)))]
+}
+
+// DamageCount returns the number of damaged streams that were found, including Config.DamageCount.
+func (e *Engine) DamageCount() uint64 {
+	e.damage.mu.Lock()
+	defer e.damage.mu.Unlock()
+	return e.cfg.DamageCount + e.damage.found
 }
 
 // noteDamage records the result of a verification. A replica stays damaged until it is rebuilt; a
@@ -91,7 +97,7 @@ func (e *Engine) marker(stream string) string {
 // readBlocks, it acts only on earlier findings.
 func (e *Engine) verifyClosed(dir string, readBlocks bool) {
 	s := e.cfg.Store
-	replica := filepath.Base(dir) == dirTogether
+	replica := s.Copies != ""
 	found := map[string]error{}
 	var saved map[string]checkpoint
 	if readBlocks {
@@ -178,59 +184,26 @@ func (e *Engine) scrub(dir string) {
 	}
 }
 
-// repair rebuilds the damaged replicas that the other two nodes can replace. The streams are closed
-// for that; client connections stay open.
-func (e *Engine) repair(dir string) {
-	streams := e.replaceable()
-	if len(streams) == 0 {
-		return
+// CanBeRebuilt reports whether this replica is damaged, and the other two can supply all its streams. It passes on the
+// leadership of the streams for that, so it may have to be called several times.
+func (e *Engine) CanBeRebuilt(ctx context.Context) bool {
+	streams := slices.Collect(maps.Keys(e.damage.list()))
+	if len(streams) == 0 || !e.HasReplica() {
+		return false
 	}
-	if err := e.reopen(func() { e.discard(dir, streams) }); err != nil {
-		e.cfg.Log.Error("cannot reopen the store to rebuild its damaged replica; retrying", "err", err)
-	}
-}
-
-// discard deletes this node's copies of streams. The raft state stays, so the node keeps its votes,
-// notices that the stream is behind its log, and fetches the messages from the leader.
-func (e *Engine) discard(dir string, streams []string) {
-	trash := filepath.Join(e.cfg.Store.Dir, "discarded")
-	for _, stream := range streams {
-		err := errors.Join(os.RemoveAll(trash), os.Rename(filepath.Join(e.cfg.Store.Format.StreamsDir(dir), stream), trash))
-		if err != nil && !errors.Is(err, os.ErrNotExist) {
-			e.cfg.Log.Error("cannot delete the damaged replica", "stream", stream, "err", err)
-			continue
+	for _, config := range e.cfg.Store.Format.StreamConfigs(e.streamsRoot()) {
+		if !slices.Contains(streams, config.Name) { // after the damaged ones, so that a replica that must wait keeps leading
+			streams = append(streams, config.Name)
 		}
-		if err := errors.Join(os.RemoveAll(trash), syncAll(dir), os.RemoveAll(e.marker(stream))); err != nil {
-			e.cfg.Log.Warn("cannot remove the remains of the damaged replica", "err", err)
-		}
-		e.damage.mu.Lock()
-		delete(e.damage.streams, stream)
-		e.damage.mu.Unlock()
-		e.cfg.Log.Warn("deleted the damaged replica; a new copy is being fetched from the leader", "stream", stream)
 	}
-}
-
-// replaceable returns the damaged streams of which the other two nodes have a complete copy.
-func (e *Engine) replaceable() (streams []string) {
-	damaged := e.damage.list()
-	peers, _ := e.Peers()
-	i := slices.IndexFunc(peers, func(p keeperapi.Peer) bool { return p.Copies != "" && p.Address != "" })
-	if len(damaged) == 0 || e.cfg.Store.Copies == "" || i < 0 {
-		return nil
-	}
-	c, err := nats.Connect("nats://"+peers[i].Address, append(e.keys.client(), nats.Timeout(dialMax), nats.NoReconnect())...)
+	c, err := e.Local()
 	if err != nil {
-		return nil
+		return false
 	}
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(context.Background(), consultMax)
+	ctx, cancel := context.WithTimeout(ctx, consultMax)
 	defer cancel()
-	for stream := range damaged {
-		if e.othersHave(ctx, c, stream) {
-			streams = append(streams, stream)
-		}
-	}
-	return streams
+	return !slices.ContainsFunc(streams, func(stream string) bool { return !e.othersHave(ctx, c, stream) })
 }
 
 // othersHave reports whether an undamaged node leads the stream and the third replica is current.

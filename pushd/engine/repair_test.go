@@ -84,7 +84,7 @@ func flipBit(t *testing.T, dir string) {
 	}
 }
 
-func TestDamagedReplicaIsRebuilt(t *testing.T) {
+func TestOnlyOneDamagedReplicaCanBeRebuiltAtATime(t *testing.T) {
 	t.Parallel()
 	var all []keeperapi.Peer
 	var dirs []string
@@ -110,26 +110,36 @@ func TestDamagedReplicaIsRebuilt(t *testing.T) {
 	for _, dir := range dirs {
 		until(t, "each replica has all messages", complete(dir))
 	}
-	rebuilt := func(i int) {
-		t.Helper()
-		if n := engines[i].Figures().Damaged; n != 1 {
-			t.Fatalf("%s has counted %d damaged streams", all[i].ID, n)
-		}
-		until(t, all[i].ID+" is rebuilt", func() bool { return engines[i].Damage() == nil && complete(dirs[i])() })
+	canBeRebuilt := func(i int) func() bool {
+		return func() bool { return engines[i].CanBeRebuilt(t.Context()) }
 	}
 
 	end(t, engines[2])
 	flipBit(t, dirs[2])
 	start(2)
-	rebuilt(2)
+	if n := engines[2].Figures().Damaged; n != 1 {
+		t.Fatalf("c has counted %d damaged streams", n)
+	}
+	until(t, "c can be rebuilt", canBeRebuilt(2))
 
-	for i := range 2 { // while they run; one of them is the leader
-		flipBit(t, dirs[i])
+	path, _ := block(dirs[0]) // a position, while the replica runs
+	err := editFile(path, func(data []byte) { data[bytes.Index(data, []byte("smessage-05"))-13] ^= 0x40 })
+	if err != nil {
+		t.Fatal(err)
 	}
 	engines[0].Scrub()
-	engines[1].Scrub()
-	rebuilt(0)
-	rebuilt(1)
+	if _, data := block(dirs[0]); bytes.Contains(data, []byte("message-05")) {
+		t.Error("the server can still load the damaged record")
+	}
+	until(t, "a can be rebuilt", func() bool {
+		if canBeRebuilt(1)() || canBeRebuilt(2)() {
+			t.Fatal("the whole replica, or the second damaged one, would give up its data")
+		}
+		return canBeRebuilt(0)()
+	})
+
+	end(t, engines[1])
+	until(t, "a is needed", func() bool { return !canBeRebuilt(0)() })
 }
 
 func TestDamageOfASingleCopyIsReported(t *testing.T) {

@@ -14,7 +14,6 @@ const roomMin = 32 << 20
 
 // watchRoom has the server keep streams again when there is room on a disk that was full,
 // until the engine ends. The server by itself writes nothing more until it is restarted.
-// Repairs run here too, since they also close and open the streams.
 func (e *Engine) watchRoom(dir string) {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
@@ -30,7 +29,6 @@ func (e *Engine) watchRoom(dir string) {
 		e.disk.update(func(w *diskWatch) { w.last.Failed = !writes })
 		if writes {
 			full, off = false, false
-			e.repair(dir)
 			continue
 		}
 		if !full {

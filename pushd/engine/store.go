@@ -50,12 +50,23 @@ func exists(path string) bool {
 
 // room is what JetStream may take: what it has and nearly all that is free.
 func room(dir string) (int64, error) {
+	used, free, err := diskUsage(dir)
+	return used + free/10*9, err
+}
+
+// CanCopy reports whether the disk has space for a second copy of a folder.
+func CanCopy(dir string) bool {
+	used, free, err := diskUsage(dir)
+	return err == nil && used+roomMin <= free/10*9
+}
+
+// diskUsage returns the bytes in a folder, and the free bytes of its disk.
+func diskUsage(dir string) (used, free int64, err error) {
 	var st unix.Statfs_t
 	if err := unix.Statfs(dir, &st); err != nil {
-		return 0, fmt.Errorf("%s: %w", dir, err)
+		return 0, 0, fmt.Errorf("%s: %w", dir, err)
 	}
-	used := int64(0)
-	err := filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
+	err = filepath.WalkDir(dir, func(_ string, d fs.DirEntry, err error) error {
 		if err == nil && !d.IsDir() {
 			if i, err := d.Info(); err == nil {
 				used += i.Size()
@@ -63,7 +74,7 @@ func room(dir string) (int64, error) {
 		}
 		return nil
 	})
-	return used + int64(st.Bavail)*int64(st.Bsize)/10*9, err
+	return used, int64(st.Bavail) * int64(st.Bsize), err
 }
 
 // reserved returns the sum of the size limits of the streams below dir. A server whose own limit

@@ -30,12 +30,15 @@ type directory struct {
 	log     *slog.Logger
 	started time.Time // zero after a live upgrade
 
-	writing   sync.Mutex // orders the changes of label, and is held while the disk is written
-	mu        sync.Mutex
-	label     engine.Label
-	had       engine.Label // as in witnessFile
-	complete  uint64
-	unchecked bool
+	writing    sync.Mutex // orders the changes of label, and is held while the disk is written
+	mu         sync.Mutex
+	label      engine.Label
+	had        engine.Label // as in witnessFile
+	complete   uint64
+	unchecked  bool
+	rebuild    bool     // see keeperapi.StoreOffer
+	damaged    string   // the Label.Dir for which rebuild was last set
+	superseded []string // the files of a damaged replica, until its new copy is complete
 }
 
 // witnessFile has a copy of the label outside the directory. It shows a rollback even while the keepers are down.
@@ -88,7 +91,7 @@ func (d *directory) setLabel(l engine.Label) {
 func (d *directory) offer() keeperapi.StoreOffer {
 	f := &d.node.Fleet
 	d.mu.Lock()
-	o := keeperapi.StoreOffer{Dir: d.label.Dir, Writes: d.label.Writes, Complete: d.complete, Inbox: f.Inbox, External: f.NATS != "", Unchecked: d.unchecked}
+	o := keeperapi.StoreOffer{Dir: d.label.Dir, Writes: d.label.Writes, Complete: d.complete, Inbox: f.Inbox, External: f.NATS != "", Unchecked: d.unchecked, Rebuild: d.rebuild}
 	if d.had.Dir == o.Dir {
 		o.Had = d.had.Writes
 	}
@@ -114,8 +117,8 @@ func (d *directory) offer() keeperapi.StoreOffer {
 	return o
 }
 
-// prepare makes the closed directory fit for a role.
-func (d *directory) prepare(ctx context.Context, role storeplan.Role) error {
+// prepare makes the closed directory fit for a role. refill says that other replicas have the store's messages.
+func (d *directory) prepare(ctx context.Context, role storeplan.Role, refill bool) error {
 	d.writing.Lock()
 	defer d.writing.Unlock()
 	if role.Shrink {
@@ -123,17 +126,47 @@ func (d *directory) prepare(ctx context.Context, role storeplan.Role) error {
 		return d.store.ContinueAlone(ctx)
 	}
 	label := engine.Label{Dir: role.Start}
+	d.mu.Lock()
+	rebuilding := refill && d.damaged != "" && d.damaged == d.label.Dir
+	d.mu.Unlock()
 	kept, err := d.store.StartEmpty(label, role.Copies > 1 || role.Spare)
+	var superseded []string
 	for _, dir := range kept {
-		d.log.Warn("the store starts empty on this node, and its former files were moved aside: delete them, or export them with pushctl store backup FILE --from DIR", "dir", dir)
+		switch {
+		case !rebuilding:
+			d.log.Warn("the store starts empty on this node, and its former files were moved aside: delete them, or export them with pushctl store backup FILE --from DIR", "dir", dir)
+		case engine.CanCopy(dir):
+			d.log.Warn("moved the damaged replica aside, and fetching a new copy from the other two", "dir", dir)
+			superseded = append(superseded, dir)
+		default:
+			d.deleteDamaged(dir)
+		}
 	}
 	if err != nil {
 		return err
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.label, d.unchecked = label, false
+	d.label, d.unchecked, d.superseded = label, false, superseded
 	return nil
+}
+
+func (d *directory) deleteDamaged(dir string) {
+	if err := os.RemoveAll(dir); err != nil {
+		d.log.Warn("cannot delete the damaged replica: check the disk, and delete the directory", "dir", dir, "err", err)
+		return
+	}
+	d.log.Info("deleted the damaged replica", "dir", dir)
+}
+
+// setRebuild sets keeperapi.StoreOffer.Rebuild.
+func (d *directory) setRebuild(wanted bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.rebuild = wanted
+	if wanted {
+		d.damaged = d.label.Dir
+	}
 }
 
 // beginGrowth is engine.Store.BeginGrowth.
@@ -188,8 +221,14 @@ func (d *directory) inspect() {
 	d.unchecked = err != nil || slices.ContainsFunc(written, func(stream string) bool { return stream != streams.Acks })
 }
 
+// setComplete sets keeperapi.StoreOffer.Complete, and deletes the damaged replica that this one has replaced.
 func (d *directory) setComplete(revision uint64) {
 	d.mu.Lock()
-	defer d.mu.Unlock()
 	d.complete = revision
+	superseded := d.superseded
+	d.superseded = nil
+	d.mu.Unlock()
+	for _, dir := range superseded {
+		d.deleteDamaged(dir)
+	}
 }

@@ -270,7 +270,8 @@ func (m *Member) openEngine(want wanted, others *keeperapi.Peers) error {
 		}
 	}
 	cfg := engine.Config{Node: m.c.Node.NodeName, URL: f.NATS, Shard: f.Shard, Peers: m.holders(others), Log: m.c.Log, IgnoreWarning: natsformat.IsExpectedWarning,
-		Login: engine.Login{Credentials: f.NATSCredentials, CA: f.NATSCA, Cert: f.NATSCert, Key: f.NATSKey}}
+		DamageCount: m.damageCount,
+		Login:       engine.Login{Credentials: f.NATSCredentials, CA: f.NATSCA, Cert: f.NATSCert, Key: f.NATSKey}}
 	advertised := ""
 	if f.NATS != "" {
 		advertised = keeperapi.PeerElsewhere
@@ -406,6 +407,7 @@ func (m *Member) closeEngine() {
 		m.c.Log.Error("the embedded NATS server did not shut down cleanly", "err", err)
 	}
 	m.ends = nil
+	m.damageCount = e.DamageCount()
 }
 
 // reachable returns the peers that have the same kind of engine open.

@@ -47,15 +47,16 @@ type Member struct {
 	replicas atomic.Int32                     // role.Copies
 
 	// These belong to the goroutine of runEngine.
-	role       storeplan.Role
-	preparing  chan error           // has the result of directory.prepare; nil unless that runs
-	held       *address.Reservation // the replica's address, or nil; it listens until the replica opens
-	host       string               // that is advertised
-	advertised string               // the engine's address
-	with       wanted               // the settings of the open engine
-	reopening  bool                 // see closeToReopen
-	growth     growth
-	ends       []func(context.Context)
+	role        storeplan.Role
+	preparing   chan error           // has the result of directory.prepare; nil unless that runs
+	held        *address.Reservation // the replica's address, or nil; it listens until the replica opens
+	host        string               // that is advertised
+	advertised  string               // the engine's address
+	with        wanted               // the settings of the open engine
+	reopening   bool                 // see closeToReopen
+	damageCount uint64               // of the last closed engine
+	growth      growth
+	ends        []func(context.Context)
 }
 
 // A User starts to use an engine, and returns the function that ends the use. It is called for each engine that

@@ -34,6 +34,9 @@ func (m *Member) reportProgress(e *engine.Engine) (end func(context.Context)) {
 	var reporting sync.WaitGroup
 	reporting.Go(func() { m.reportWrites(ctx) })
 	reporting.Go(func() { m.reportComplete(ctx, e) })
+	if m.with.copies > 1 {
+		reporting.Go(func() { m.reportDamage(ctx, e) })
+	}
 	return func(context.Context) {
 		cancel()
 		reporting.Wait()
@@ -71,6 +74,24 @@ func (m *Member) reportWrites(ctx context.Context) {
 			counted = position
 			writes := m.dir.currentLabel().Writes
 			m.follower.Announce(func(me *keeperapi.Peer) { me.Store.Writes = writes })
+		}
+	}
+}
+
+// reportDamage asks the keepers for a new copy of a damaged replica, for as long as the other two can supply it.
+func (m *Member) reportDamage(ctx context.Context, e *engine.Engine) {
+	defer m.dir.setRebuild(false)
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-pulse.After(engineCheck):
+		}
+		others, _ := m.peers.Others()
+		wanted := others.Current && others.Record != nil && e.CanBeRebuilt(ctx)
+		m.dir.setRebuild(wanted)
+		if wanted {
+			m.wake()
 		}
 	}
 }

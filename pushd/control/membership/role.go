@@ -78,10 +78,11 @@ func (m *Member) takeRole(ctx context.Context, others *keeperapi.Peers) error {
 	if m.Engine() != nil && m.with.copies > 0 {
 		m.closeToReopen()
 	}
+	own, _ := others.Record.Of(m.c.Node.Fleet.Shard).On(m.c.Node.NodeName)
 	done := make(chan error, 1)
 	m.preparing = done
 	go func() { // runEngine waits for it; a shrink takes seconds, in which the links must work
-		done <- m.dir.prepare(ctx, role)
+		done <- m.dir.prepare(ctx, role, own.Filling > 0)
 		m.wake()
 	}()
 	return nil

@@ -79,7 +79,7 @@ func (r *Manager) damage(e *engine.Engine) string {
 	}
 	switch b, err := r.now.Load(), e.Damage(); {
 	case err != nil && r.c.Member.Replicas() > 1:
-		return fmt.Sprintf("%v; check the disk. A replica is rebuilt once the other two are running", err)
+		return fmt.Sprintf("%v; check the disk. A replica is rebuilt once the keepers and the other two are running", err)
 	case err != nil:
 		return fmt.Sprintf("%v; %s", err, lost)
 	case b != nil && r.hasReplica() && engine.IsDamaged(b.Log.Info()):
