@@ -223,7 +223,7 @@ func (e *Engine) othersHave(ctx context.Context, c *nats.Conn, stream string) bo
 	}
 	intact := func(node string) bool {
 		m, err := c.RequestWithContext(ctx, damageSubject(node), []byte(stream))
-		return errors.Is(err, nats.ErrNoResponders) || err == nil && len(m.Data) == 0 // earlier releases do not answer
+		return err == nil && len(m.Data) == 0
 	}
 	return intact(leader) && (me < current[0].Name || intact(current[0].Name))
 }
