@@ -24,6 +24,7 @@ func TestServerVersion(t *testing.T) {
 - filestore.go: deleted records are never read again, a missing index is rebuilt, and no new file holds subjects or payloads (wipe.go)
 - filestore.go: a block with only a tombstone sets the last sequence, and a stream's bytes are the sizes of its records (missing.go)
 - filestore.go: loadMsgsWithLock reads a block again after its warning, and a block may skip positions (salvage.go)
+- filestore.go: indexCacheBuf and gatherLost still allocate for each position that a damaged record skips; otherwise delete CutOff and NeedsSalvage
 - jetstream.go and jetstream_cluster.go: the folders of streams and Raft groups, and the stream configuration (config.go)
 - raft.go: the file of members, without which the server starts a new cluster (natsformat.go)
 - the texts in texts.go, and that every write error is logged
