@@ -114,6 +114,9 @@ func (s *scenario) disturb() {
 	case n < 9 && !h.up:
 		s.note("%s starts", h.name)
 		s.start(h)
+	case n == 6 && h.disk.data == keeperapi.DataReplica:
+		s.note("%s finds damage", h.name)
+		h.disk.damaged = true
 	case n < 9:
 		s.copies[h] = append(s.copies[h], h.disk)
 	case n == 9:
@@ -294,6 +297,9 @@ func (s *scenario) settle() error {
 	}
 	if store := s.record.Of(""); len(s.intact()) < len(store.Replicas) {
 		return fmt.Errorf("the store works, but only %v of %v have a replica", s.intact(), store.Names())
+	}
+	if names := s.intact(); len(names) == 3 && slices.ContainsFunc(names, func(name string) bool { return s.host(name).disk.damaged }) {
+		return fmt.Errorf("a damaged replica of %v is not rebuilt", names)
 	}
 	if store := s.record.Of(""); s.joined && len(s.trust.Hosts) == 3 && len(store.Replicas) != 3 && !s.hasSecondStore() {
 		return fmt.Errorf("three hosts have %d replicas", len(store.Replicas))

@@ -57,6 +57,7 @@ type disk struct {
 	dir      string
 	data     keeperapi.StoreData
 	writes   uint64
+	damaged  bool // its node asks for a rebuild, whatever the state of the other replicas
 	messages messageSet
 	group    *group // of a replica that has joined one
 }
@@ -119,7 +120,7 @@ func (w *world) removed(h *host) bool { return w.trust.Refuses(h.name) != nil }
 
 func (w *world) offer(h *host) keeperapi.StoreOffer {
 	o := keeperapi.StoreOffer{Dir: h.disk.dir, Data: h.disk.data, Writes: h.disk.writes, Inbox: h.inbox, Joined: h.joined,
-		Recent: w.now.Sub(h.started) < time.Minute, Complete: h.complete}
+		Recent: w.now.Sub(h.started) < time.Minute, Complete: h.complete, Rebuild: h.disk.damaged && h.role.Copies == 3}
 	if o.Data == keeperapi.DataSingle && h.inbox == 3 && !h.joined {
 		o.Data = keeperapi.DataGrowing
 	}
