@@ -95,6 +95,8 @@ type Stats struct {
 	// Fleet says whether the node is set up to exchange messages with other nodes: FleetOn or FleetOff. Releases up
 	// to 0.4.0 omit it.
 	Fleet string `json:"fleet,omitempty" added:"5"`
+
+	PublishWaiting int64 `json:"publish_waiting,omitempty" added:"5"` // requests that wait for a publish budget
 }
 
 // The values of Stats.Fleet.

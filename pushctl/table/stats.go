@@ -24,6 +24,7 @@ const (
 func Stats(s *pushdapi.Stats, wide bool, st Style) []string {
 	lines := []string{statsTitle(s, st), statsHead(st)}
 	lines = append(lines, statsRates(s, wide)...)
+	lines = append(lines, statsBudget(s)...)
 	lines = append(lines, statsHeartbeat(s)...)
 	lines = append(lines, statsRetained(s)...)
 	lines = append(lines, statsLinks(s)...)
@@ -83,6 +84,14 @@ func statsLine(label, now, s1, s10, s100, text string) string {
 
 func windows(label, now string, w pushdapi.Windows, f func(float64) string, text string) string {
 	return statsLine(label, now, f(w.S1), f(w.S10), f(w.S100), text)
+}
+
+// statsBudget reports the publish requests that wait to be admitted.
+func statsBudget(s *pushdapi.Stats) []string {
+	if s.PublishWaiting == 0 {
+		return nil
+	}
+	return []string{join("publish budget", []string{units.Plural(s.PublishWaiting, "request") + " waiting"})}
 }
 
 // statsHeartbeat tells what heartbeats have cost and found since the start.

@@ -2,6 +2,7 @@ package table
 
 import (
 	"fmt"
+	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -27,7 +28,7 @@ func Fleet(nodes []*pushdapi.Stats, silent int, between []health.Finding, st Sty
 	}
 	head := Sides(left, word)
 	head = st.Apply(Strong, left) + head[len(left):len(head)-len(word)] + st.Apply(mark, word)
-	return append([]string{head, statsHead(st)}, statsRates(sum, false)...)
+	return slices.Concat([]string{head, statsHead(st)}, statsRates(sum, false), statsBudget(sum))
 }
 
 // Sum adds what can be added of several nodes, and takes the worst of the
@@ -42,6 +43,7 @@ func Sum(nodes []*pushdapi.Stats) *pushdapi.Stats {
 		c.Sampled += n.Connections.Sampled
 		c.Max += n.Connections.Max
 		t.Users += n.Users
+		t.PublishWaiting += n.PublishWaiting
 		t.Groups = max(t.Groups, n.Groups) // the same group may be on every node
 		q.Messages += n.Queued.Messages
 		q.Bytes += n.Queued.Bytes

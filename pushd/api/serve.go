@@ -67,7 +67,7 @@ func (p *Server) repeatSends(w *httpconn.Response, r *http.Request, all bool) {
 			return false
 		}
 		var back bool
-		if wait := p.broker.Knobs.Wait.Get(); w.Pipelined() && p.broker.MayOverlap() {
+		if wait := p.broker.Knobs.Wait.Get(); w.Pipelined() {
 			back = p.startSend(ctx, w, &sequence, body, all, wait)
 		} else {
 			w.FinishDeferred()
@@ -112,7 +112,7 @@ func (p *Server) startSend(ctx context.Context, w *httpconn.Response, sequence *
 		w.FinishDeferred()
 	}
 	o := broker.Options{Caller: callerOf(ctx), Wait: wait, MayRefuse: true}
-	if p.broker.IsHeavy(m) {
+	if !p.broker.MayStart(o, m) {
 		defer p.messages.Put(m)
 		w.FinishDeferred()
 		counts, err := p.broker.Publish(ctx, o, m)

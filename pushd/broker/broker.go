@@ -111,10 +111,9 @@ type Broker struct {
 	arrival arrival
 	clients clientQueue
 
-	relayWait *sync.Cond    // see wakeRelay
-	entrance  chan struct{} // see takeSlot
-	pacer     overload.Pacer
-	backlogs  [math.MaxUint8 + 1]backlogs // by the ID of an application
+	relayWait *sync.Cond                 // see wakeRelay
+	entrance  chan struct{}              // see takeSlot
+	budgets   [math.MaxUint8 + 1]budgets // by the ID of an application
 
 	draining atomic.Bool
 	mu       sync.Mutex
@@ -136,9 +135,8 @@ func New(c Config) *Broker {
 	c.Messages.Unheard = func(m *slab.Meta) { p.dedup.forget(m.ID, reactor.MS(m.At)) }
 	c.Router.Logs.Copied = p.rememberCopied
 	c.Router.Logs.GroupIsNewer = c.Router.GroupIsNewer
-	p.pacer.CPU = c.CPU
-	for i := range p.backlogs {
-		p.backlogs[i] = newBacklogs(c.CPU)
+	for i := range p.budgets {
+		p.budgets[i] = p.newBudgets()
 	}
 	p.clients.added = make(chan struct{}, 1)
 	p.pool.New = func() any { return p.newIntake(Caller{}) }

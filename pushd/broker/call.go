@@ -39,11 +39,10 @@ type Call struct {
 	receipt   *receipt.Receipt
 	until     int64 // end of the wait for outcomes, on the node's clock; 0 if there is no wait
 	weight    int
-	bytes     int64            // of the messages' data
 	cost      int64            // see costOf
-	reserved  *atomic.Int64    // nil unless bytes are counted there
-	storing   overload.Entry   // zero if no outcome of the store is awaited
-	window    *overload.Window // nil if the call has no place in one
+	budget    *overload.Budget // nil if the call is not charged
+	dataBytes int64
+	data      *atomic.Int64 // nil unless dataBytes are counted there
 	corked    bool
 	stores    bool // some messages go to the store
 	forwarded bool // some messages went to their owners
@@ -52,38 +51,38 @@ type Call struct {
 
 // Start is the first half of Publish, for a caller that has several calls ready. The loops are not woken before
 // the first Finish, so a connection gets the messages of all these calls in one write. Unless Start returns an
-// error, the caller must call Finish, and must not wait for anything but the broker before that. MayOvertake tells
-// which calls keep their order.
+// error, the caller must call Finish, and must not wait for anything but the broker before that. MayStart tells
+// which messages it may take, and MayOvertake which calls keep their order.
 func (p *Broker) Start(ctx context.Context, o Options, messages ...*message.Message) (Call, error) {
 	return p.start(ctx, o, true, messages)
 }
-
-// MayOverlap reports whether a caller may start a call before it has finished its previous call. Half of the
-// receipts are reserved for callers that do not.
-func (p *Broker) MayOverlap() bool { return p.Receipts.Opened() < receipt.OpenMax/2 }
 
 func (p *Broker) start(ctx context.Context, o Options, corked bool, messages []*message.Message) (Call, error) {
 	if p.draining.Load() {
 		return Call{}, ErrDraining
 	}
-	now, queues, stores := p.Clock(), p.backlogsOf(messages), slices.ContainsFunc(messages, p.stores)
+	now, stores := p.Clock(), slices.ContainsFunc(messages, p.stores)
 	c := Call{p: p, corked: corked, stores: stores}
 	for _, m := range messages {
 		c.weight += m.Weight()
 		c.cost += p.costOf(m)
-		c.bytes += int64(len(m.Data))
+		c.dataBytes += int64(len(m.Data))
 		meterGroups(o.Meter, m)
 	}
+	c.cost = max(c.cost, overload.RequestBytes)
 	var err error
-	if o.MayRefuse {
-		err = c.openUnlessBusy(ctx, queues, stores, stores && o.Wait > 0, now)
-	} else {
+	if o.MayRefuse && len(messages) > 0 {
+		err = c.admit(ctx, p.budgetsOf(messages[0]), o.Wait > 0)
+	}
+	if err == nil {
 		err = c.open(ctx)
 	}
 	if err == ErrBusy {
 		o.Meter.WeighRefusal(o.Token, c.weight)
 	}
 	if err != nil {
+		c.freeData()
+		c.close()
 		return Call{}, err
 	}
 	o.Meter.Published(o.Token, c.weight)
@@ -155,12 +154,7 @@ func (c *Call) Finish(ctx context.Context, messages ...*message.Message) (receip
 		cancel()
 		counts = c.receipt.Counts()
 	}
-	c.freeMemory()
-	if counts.Stored > 0 {
-		c.storing.Done(p.Clock)
-	} else {
-		c.storing.Cancel()
-	}
+	c.freeData()
 	if c.forwarded {
 		in := p.pool.Get().(*intake)
 		in.receipt, in.sole = c.receipt, c.weight == 1

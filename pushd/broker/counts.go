@@ -20,6 +20,7 @@ type Counts struct {
 	Unheard  uint64 // group messages and broadcasts without a recipient, on a node without peers
 	Dropped  [push.DropReasonCount]uint64
 
+	Waiting    int64   // requests that wait for a budget now
 	Streams    int64   // open now
 	StreamBusy float64 // the highest share of time, decayed over 10 s, that an open stream spends in batches and in Await
 }
@@ -80,6 +81,7 @@ func (p *Broker) Snapshot() Counts {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.total.Streams, p.total.StreamBusy = int64(len(p.streams)), 0
+	p.total.Waiting = p.waitingRequests()
 	for s := range p.streams {
 		p.total.StreamBusy = max(p.total.StreamBusy, min(1, s.busy.Read(reactor.MS(p.Clock()))[1]/1e9))
 	}

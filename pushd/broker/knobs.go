@@ -14,6 +14,7 @@ type Knobs struct {
 	UsersMax     *knob.Int // of one message
 	Streams      *knob.Int
 	Concurrency  *knob.Int
+	BudgetBytes  *knob.Int
 	Wait         *knob.Duration
 	InboxWait    *knob.Duration
 	DedupWindow  *knob.Duration
@@ -35,6 +36,9 @@ func NewKnobs(r *knob.Registry) Knobs {
 		Concurrency: r.Int(knob.Spec{Name: "publish.concurrency", Unit: "goroutines", Risk: knob.Medium, Acts: knob.Restart,
 			Help: "Maximum number of publishers that parse and route messages concurrently. The limit keeps publishers from taking CPU time away from the event loops. With a value of 0, the limit is GOMAXPROCS minus the number of event loops minus 1, but at least 1."},
 			0, 0, 1024),
+		BudgetBytes: r.Bytes(knob.Spec{Name: "publish.budget_bytes", Risk: knob.Medium,
+			Help: "Size of each application's publish budget, which limits the work in progress. A request counts as at least 4 KiB. With a value of 0, the size is 10 MiB for each core, up to 12 MiB. The size is never below 1 MiB."},
+			0, 0, 64<<30),
 		Wait: r.Duration(knob.Spec{Name: "publish.wait", Risk: knob.Low,
 			Help: `How long a publish request waits for the delivery result from every target connection. A request can override this time with the "wait" query parameter.`},
 			2*time.Second, 0, WaitMax),

@@ -15,6 +15,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
 	"github.com/pushfleet/pushfleet/pushd/meter/history"
+	"github.com/pushfleet/pushfleet/pushd/meter/overload"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
@@ -89,12 +90,12 @@ func (b *batch) store(s *message.Message, user *message.Text) {
 // storeStep is the number of users between two calls of keepPaceWithStore.
 const storeStep = 128
 
-// keepPaceWithStore limits the pending writes of one message to a window. A long list of users would otherwise fill the
+// keepPaceWithStore limits the pending writes of one message to the size of a budget. A long list of users would otherwise fill the
 // store's queue, where its own writes and those of other applications time out. before has the counts at the start of
 // the message. The limit ends when the store fails or the node must finish its publishes.
 func (in *intake) keepPaceWithStore(before *receipt.Counts) {
 	p := in.p
-	limit := before.Pending + uint64(p.backlogs[0].bulk.Size())
+	limit := before.Pending + uint64(p.budgets[0].bulk.Size()/overload.RequestBytes)
 	for !p.draining.Load() && p.paused.Load() == nil {
 		if now := in.receipt.Counts(); now.Pending <= limit || now.Dropped[push.DropStore] > before.Dropped[push.DropStore] {
 			return

@@ -25,12 +25,12 @@ type Stream struct {
 	begun     bool       // the stream holds a slot of publish.concurrency
 	unmetered int        // messages of this batch; counting each would lock the meter for every message
 
-	window  *overload.Window // of the application that the last batch began with; nil before the first batch
-	cost    int64            // of the last batch; see costOf
-	entered *overload.Window // in which this batch holds places; or nil
-	places  int64
-	ctx     context.Context // done when the stream is interrupted
-	cancel  context.CancelFunc
+	budget   *overload.Budget // for the message that the last batch began with; nil before the first batch
+	cost     int64            // of the last batch; see costOf
+	charged  *overload.Budget // which has admitted this batch; or nil
+	estimate int64            // the cost with which it was admitted
+	ctx      context.Context  // done when the stream is interrupted
+	cancel   context.CancelFunc
 }
 
 // OpenStream returns a Stream, which must be closed. If the caller does not wait for each outcome, lazy lets other
@@ -73,14 +73,14 @@ func (s *Stream) interrupt() {
 	}
 }
 
-// Begin starts a batch, and waits for its application's window and a slot of publish.concurrency. The caller must
+// Begin starts a batch, and waits for its application's budget and a slot of publish.concurrency. The caller must
 // not block until End. If the successor process has taken over, Begin returns false and nothing may be added.
 func (s *Stream) Begin() bool {
 	p := s.in.p
 	s.in.begin(p.Clock(), s.Receipt) // before waiting, which is part of the latency
 	// The batch is not parsed yet, so the last batch serves as an estimate.
-	if s.places = s.cost / placeBytes; s.window != nil && s.window.Enter(s.ctx, s.places) == nil {
-		s.entered = s.window
+	if s.budget != nil && s.budget.Wait(s.ctx, s.cost) == nil {
+		s.charged, s.estimate = s.budget, s.cost
 	}
 	p.acquire()
 	if s.begun = !p.moved.Load(); !s.begun {
@@ -98,24 +98,26 @@ func (s *Stream) NeedsOwnTurn(m *message.Message) bool {
 
 // BeginWith is Begin for a batch whose first message is known.
 func (s *Stream) BeginWith(m *message.Message) bool {
-	s.window, s.cost = s.windowOf(m), s.in.p.costOf(m)
+	s.budget, s.cost = s.budgetOf(m), s.in.p.costOf(m)
 	return s.Begin()
 }
 
-func (s *Stream) windowOf(m *message.Message) *overload.Window {
-	return s.in.p.backlogsOf([]*message.Message{m}).windowFor(s.in.p.stores(m))
+func (s *Stream) budgetOf(m *message.Message) *overload.Budget {
+	return s.in.p.budgetsOf(m).of(s.in.p.stores(m), false, 0)
 }
 
 func (s *Stream) release() {
-	s.entered.Leave(s.places)
-	s.entered = nil
+	if s.charged != nil {
+		s.charged.Used.Add(-s.estimate)
+		s.charged = nil
+	}
 	s.in.p.release()
 }
 
 // Add routes a message that has passed Check and Admit. The caller may reuse it afterwards.
 func (s *Stream) Add(m *message.Message) {
 	if s.in.tally.Lines == 0 {
-		s.window, s.cost = s.windowOf(m), 0
+		s.budget, s.cost = s.budgetOf(m), 0
 	}
 	s.cost += s.in.p.costOf(m)
 	s.unmetered += m.Weight()
@@ -143,7 +145,7 @@ func (s *Stream) End() (added uint64) {
 	s.begun, s.unmetered = false, 0
 	if added = in.tally.Lines; added > 0 {
 		in.post(false)
-		s.Receipt.Charge(&s.window.Streamed, s.cost)
+		s.Receipt.Charge(&s.budget.Used, s.cost)
 	}
 	s.noteBusy(in.at)
 	return added

@@ -15,8 +15,8 @@ const defaultsNeed = 2 << 30
 // budget is a knob's share of the memory limit.
 type budget struct {
 	knob              string
-	divisor, leastMiB int64
-	always            bool // also from defaultsNeed upwards
+	divisor, leastMiB int64 // divisor is 0 if the knob keeps its default
+	always            bool  // also from defaultsNeed upwards
 }
 
 func budgets() []budget {
@@ -30,6 +30,7 @@ func budgets() []budget {
 		{"history.bytes_max", 128, 1, false},
 		{"inbox.write_bytes_max", 128, 2, false},
 		{"link.bytes_max", 128, 4, false},
+		{"publish.budget_bytes", 0, 0, false},
 	}
 }
 
@@ -62,7 +63,7 @@ func FitMemory(r *knob.Registry, limit int64) error {
 	}
 	values := map[string]string{}
 	for _, b := range budgets() {
-		if b.always || limit < defaultsNeed {
+		if b.divisor > 0 && (b.always || limit < defaultsNeed) {
 			values[b.knob] = strconv.FormatInt(max((limit/b.divisor)>>20, b.leastMiB), 10) + "MiB"
 		}
 	}

@@ -1,8 +1,10 @@
 package overload
 
 import (
+	"math"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -19,8 +21,9 @@ type CPU struct {
 	Limit func() float64       // in cores; the result is cached
 	Spent func() time.Duration // such as ProcessTime
 
+	cores atomic.Uint64 // the bits of a float64; written under mu
+
 	mu      sync.Mutex
-	cores   float64
 	coresAt time.Time
 	spent   time.Duration
 	spentAt time.Time
@@ -34,10 +37,13 @@ func ProcessTime() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// Cores returns the limit.
+// Cores returns the limit as Busy has last read it.
 func (c *CPU) Cores() float64 {
 	if c == nil {
 		return float64(runtime.NumCPU())
+	}
+	if bits := c.cores.Load(); bits != 0 {
+		return math.Float64frombits(bits)
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -46,9 +52,10 @@ func (c *CPU) Cores() float64 {
 
 func (c *CPU) limit() float64 {
 	if time.Since(c.coresAt) >= limitAge {
-		c.cores, c.coresAt = c.Limit(), time.Now()
+		c.cores.Store(math.Float64bits(c.Limit()))
+		c.coresAt = time.Now()
 	}
-	return c.cores
+	return math.Float64frombits(c.cores.Load())
 }
 
 // Busy reports whether the process has recently used more than half of its limit. It measures between calls, so

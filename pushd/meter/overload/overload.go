@@ -1,5 +1,5 @@
-// Package overload decides when a queue is overloaded, and how long it may then be. Without a limit, an overloaded
-// node spends all its time on work for callers that have given up.
+// Package overload decides when to refuse work: a [Budget] for publishes, and a [Queue] for TLS handshakes. Without a
+// limit, an overloaded node spends all its time on work for callers that have given up.
 package overload
 
 import (
@@ -56,9 +56,6 @@ func (q *Queue) RefusesStale(now int64, waited func() time.Duration) bool {
 	q.until.Store(now + int64(hold))
 	return true
 }
-
-// Rate returns the entries that were served per second when the queue was last crowded.
-func (q *Queue) Rate() float64 { return float64(q.limit.Load()) / target.Seconds() }
 
 // Crowded reports whether at least Crowd entries wait.
 func (q *Queue) Crowded() bool { return q.waiting.Load() >= q.Crowd }

@@ -1,9 +1,7 @@
 package overload
 
 import (
-	"context"
 	"testing"
-	"testing/synctest"
 	"time"
 )
 
@@ -72,55 +70,4 @@ func TestStaleEntriesAreRefusedOnlyDuringAnOverload(t *testing.T) {
 	f(0, time.Second, true)
 	f(3*time.Second, time.Second, true)
 	f(time.Minute, time.Second, false)
-}
-
-// tenthOfACore returns a CPU whose process uses all of it for a time.
-func tenthOfACore(busy time.Duration) *CPU {
-	began := time.Now()
-	c := &CPU{Limit: func() float64 { return 0.1 }, Spent: func() time.Duration { return min(time.Since(began), busy) / 10 }}
-	c.Busy()
-	return c
-}
-
-func TestOnlyFrequentRefusalsAreDelayed(t *testing.T) {
-	f := func(perSecond int64, served float64, bytes int64, want time.Duration) {
-		t.Helper()
-		p, longest := Pacer{CPU: tenthOfACore(0)}, time.Duration(0)
-		for i := range 10 * perSecond {
-			longest = max(longest, p.Delay(i*int64(time.Second)/perSecond, served, bytes))
-		}
-		if longest != want {
-			t.Errorf("the longest delay is %v, want %v", longest, want)
-		}
-	}
-	f(1000, 800, 200, 0)
-	f(1000, 400, 200, hold)
-	f(300, 0, 200, 0)
-	f(300, 0, 60_000, hold)
-	f(10_000, 800, 200, hold)
-}
-
-func TestWindowLimitsOnlyWhileTheCPUIsBusy(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := NewWindow(tenthOfACore(10*time.Second), 1000)
-		f := func(calls int, patience time.Duration, want error) {
-			t.Helper()
-			ctx, cancel := context.WithTimeout(t.Context(), patience)
-			defer cancel()
-			for range calls {
-				if err := w.Enter(ctx, 1); err != want {
-					t.Fatalf("got %v, want %v", err, want)
-				}
-			}
-		}
-		time.Sleep(time.Second)
-		f(windowMin, time.Second, nil)
-		f(1, time.Second, context.DeadlineExceeded)
-		time.AfterFunc(time.Second/2, func() { w.Leave(1) })
-		f(1, time.Second, nil)
-		w.Leave(10)
-		_ = w.Enter(t.Context(), 10)
-		f(1, time.Second, context.DeadlineExceeded)
-		f(5000, 10*time.Second, nil)
-	})
 }

@@ -89,7 +89,10 @@ func (m *Meter) Refused(token, code, message string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if k := (key{token, code}); m.refusals[k] != nil {
-		m.details[k] = strings.Clone(message[:min(len(message), detailMax)])
+		detail := message[:min(len(message), detailMax)]
+		if m.details[k] != detail {
+			m.details[k] = strings.Clone(detail)
+		}
 		m.refusals[k].extra += m.extra[token]
 	}
 	delete(m.extra, token)

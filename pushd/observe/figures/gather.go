@@ -133,6 +133,7 @@ func (l *Loops) total(s *Sample, t *stats.Totals) {
 	pushdapi.TotalCounters.Add(&s.Totals, &t.Totals)
 	pushdapi.TotalCounters.Add(&s.Totals, &c.Totals)
 	s.Totals.DeadSeconds = float64(t.DeadMS) / 1e3
+	s.PublishWaiting = c.Waiting
 	s.StreamBusyPercent = 100 * c.StreamBusy
 	s.CheckPublished, s.CheckDelivered = c.Probes, l.Shared.Meters.CheckDelivered.Load()
 	s.Unheard = c.Unheard

@@ -357,7 +357,7 @@ func TestLargeCallsKeepTheirPlacesUntilOtherNodesRespond(t *testing.T) {
 		b.Fleet = others
 		b.CPU.Busy() // begins the measurement
 		time.Sleep(time.Second)
-		const size = 16 * overload.PlaceBytes
+		const size = 16 * overload.RequestBytes
 		for range 100 {
 			m := parse(t, `{"user":"bob","data":"`+strings.Repeat("x", size-2)+`"}`)
 			if _, err := b.Publish(t.Context(), broker.Options{Wait: 100 * time.Millisecond, MayRefuse: true}, m); err != nil {
@@ -368,5 +368,31 @@ func TestLargeCallsKeepTheirPlacesUntilOtherNodesRespond(t *testing.T) {
 			t.Errorf("%d messages were sent to nodes that do not respond, want %d", len(others.Got), want)
 		}
 		time.Sleep(time.Minute) // until the calls are closed
+	})
+}
+
+func TestFullBudgetOfTheStoreHoldsUpNothingElse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b, options := busyBroker(t, false), broker.Options{Wait: time.Second, MayRefuse: true}
+		const stored = `{"user":"bob","data":1,"class":"stored"}`
+		var burst sync.WaitGroup
+		defer burst.Wait()
+		for range 300 {
+			m := parse(t, stored)
+			burst.Go(func() { _, _ = b.Publish(t.Context(), options, m) })
+		}
+		synctest.Wait()
+		if got := b.Snapshot().Waiting; got != 300-256 {
+			t.Errorf("%d requests wait", got)
+		}
+		f := func(body string, want bool) {
+			t.Helper()
+			if got := b.MayStart(options, parse(t, body)); got != want {
+				t.Errorf("%s may start: %t", body, got)
+			}
+		}
+		f(stored, false)
+		f(`{"user":"bob","data":1}`, true)
+		f(`{"user":"quiet:ann","data":1,"class":"stored"}`, true)
 	})
 }

@@ -1,0 +1,168 @@
+package broker
+
+import (
+	"cmp"
+	"context"
+	"sync/atomic"
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/message"
+	"github.com/pushfleet/pushfleet/pushd/message/receipt"
+	"github.com/pushfleet/pushfleet/pushd/meter/overload"
+)
+
+const (
+	// budgetPerCore is about the publishes that a fleet completes in 300 ms.
+	budgetPerCore = 10 << 20
+	// budgetMax leaves receipts for other applications, and is less than the default of inbox.writes_max.
+	budgetMax = receipt.OpenMax * 3 / 4 * overload.RequestBytes
+	// routingCost is the cost of an ordinary message to one target, without its data.
+	routingCost = 256
+
+	// dataMin is the least memory for the data of an application's large calls.
+	dataMin = 16 << 20
+
+	// settleMax only guards against an outcome that never comes. The store and the links have their own timeouts.
+	settleMax = time.Minute
+)
+
+// budgets are those of one application, so that a busy application does not cause refusals for a quiet one.
+// Each kind of work has its own, so that it does not wait behind a failed store or a long list of users.
+type budgets struct {
+	ordinary *overload.Budget
+	stored   *overload.Budget // a small stored message whose publisher awaits the outcome
+	bulk     *overload.Budget // all other stored messages
+
+	data atomic.Int64 // bytes that the large calls hold, whether they wait or are in progress
+}
+
+func (p *Broker) newBudgets() budgets {
+	always := func() bool { return true }
+	return budgets{
+		ordinary: overload.NewBudget(p.budgetSize, p.lacksCPU),
+		stored:   overload.NewBudget(p.budgetSize, always),
+		bulk:     overload.NewBudget(p.budgetSize, always),
+	}
+}
+
+func (p *Broker) budgetSize() int64 {
+	size := p.Knobs.BudgetBytes.Get()
+	if size != 0 {
+		return size
+	}
+	return min(budgetMax, int64(budgetPerCore*p.CPU.Cores()))
+}
+
+// lacksCPU reports whether the process is busy, or a batch waits for a slot of publish.concurrency. Otherwise ordinary
+// messages are in progress because of a slow or failed receiver, which must not hold up those to other receivers.
+func (p *Broker) lacksCPU() bool { return len(p.entrance) > 0 || p.CPU.Busy() }
+
+// budgetsOf returns the budgets for the first target of a message.
+func (p *Broker) budgetsOf(m *message.Message) *budgets {
+	if !p.Apps.Any() {
+		return &p.budgets[0]
+	}
+	name := cmp.Or(m.User.View(), m.Group.View())
+	if len(m.Users) > 0 {
+		name = m.Users[0].View()
+	} else if len(m.Groups) > 0 {
+		name = m.Groups[0].View()
+	}
+	if a := p.Apps.Of(name); a != nil {
+		return &p.budgets[a.ID]
+	}
+	return &p.budgets[0]
+}
+
+func (b *budgets) of(stores, awaited bool, cost int64) *overload.Budget {
+	switch {
+	case !stores:
+		return b.ordinary
+	case awaited && !isHeavy(cost):
+		return b.stored
+	}
+	return b.bulk
+}
+
+// waitingRequests returns the number of calls that wait for a budget.
+func (p *Broker) waitingRequests() (n int64) {
+	for i := range p.budgets {
+		b := &p.budgets[i]
+		n += b.ordinary.Waiting() + b.stored.Waiting() + b.bulk.Waiting()
+	}
+	return n
+}
+
+// costOf estimates the work for a message, in bytes of a budget. Each stored copy costs as much as a request.
+func (p *Broker) costOf(m *message.Message) int64 {
+	fixed := routingCost
+	if p.stores(m) {
+		fixed = overload.RequestBytes
+	}
+	return int64(m.Weight()) * int64(len(m.Data)+fixed)
+}
+
+func isHeavy(cost int64) bool { return cost >= 2*overload.RequestBytes }
+
+// MayStart reports whether a caller may pass a message to Start. If not, the caller must finish its calls and use
+// Publish, because it could otherwise wait for the budget that those calls hold. Half of the receipts are reserved
+// for callers of Publish.
+func (p *Broker) MayStart(o Options, m *message.Message) bool {
+	return p.hasSpareReceipts() && p.budgetsOf(m).of(p.stores(m), o.Wait > 0, p.costOf(m)).HasRoom()
+}
+
+func (p *Broker) hasSpareReceipts() bool { return p.Receipts.Opened() < receipt.OpenMax/2 }
+
+// admit charges the call to a budget. The error is ErrBusy or that of ctx.
+func (c *Call) admit(ctx context.Context, all *budgets, awaited bool) error {
+	if c.dataBytes >= overload.RequestBytes {
+		if all.data.Load() >= max(c.p.Messages.Max()/4, dataMin) {
+			return ErrBusy // without a delay, during which the request would keep its memory
+		}
+		c.data = &all.data
+		c.data.Add(c.dataBytes)
+	}
+	b := all.of(c.stores, awaited, c.cost)
+	var err error
+	if c.corked {
+		b.Take(c.cost)
+	} else {
+		err = b.Admit(ctx, c.cost, c.dataBytes)
+	}
+	switch err {
+	case nil:
+		c.budget = b
+	case overload.ErrRefused:
+		return ErrBusy
+	}
+	return err
+}
+
+func (c *Call) freeData() {
+	if c.data != nil {
+		c.data.Add(-c.dataBytes)
+	}
+}
+
+// leavesWork reports whether a call ends while the store or the links still have much work for it. If it were
+// refunded then, the budget would keep admitting calls while the backlog grows.
+func (c *Call) leavesWork() bool {
+	unawaited := c.stores && c.until == 0
+	heavy := c.forwarded && isHeavy(c.cost) && c.p.hasSpareReceipts() // a failed node must not use up the receipts
+	return c.budget != nil && (unawaited || heavy) && c.receipt.Pending() > 0
+}
+
+// closeWhenSettled keeps a call in its budget until all its messages have an outcome.
+func (c Call) closeWhenSettled() {
+	ctx, cancel := context.WithTimeout(context.Background(), settleMax)
+	defer cancel()
+	_ = c.receipt.Wait(ctx) // no publisher gets the outcomes
+	c.close()
+}
+
+func (c *Call) close() {
+	if c.budget != nil {
+		c.budget.Used.Add(-c.cost)
+	}
+	c.receipt.Close()
+}
