@@ -155,6 +155,7 @@ func (l *Loop) accept(i int) {
 		l.tickets--
 	}
 	l.open++
+	l.lists[i].flood.accepted++
 	data, ok := l.handler.Open(fd, peerOf(&sa), l.Listeners[i])
 	if ok {
 		if err := l.watch(fd, data); err != nil {

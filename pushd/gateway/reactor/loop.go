@@ -99,6 +99,7 @@ type Loop struct {
 type listening struct {
 	fd      int
 	pending bool // the last accept did not empty the queue
+	flood   flood
 }
 
 // Event data above all of a Handler's.
@@ -365,7 +366,7 @@ func (l *Loop) dispatch(ev *unix.EpollEvent) {
 	case kindConn:
 		l.handler.Ready(data, ev.Events)
 	case kindListener:
-		if i := int(data & 0xff); i < len(l.lists) {
+		if i := int(data & 0xff); i < len(l.lists) && l.lists[i].flood.queue == 0 {
 			l.lists[i].pending = true
 		}
 	case kindTimer:
@@ -419,6 +420,7 @@ func (l *Loop) tick() {
 	_, _ = l.Budget().Read(l.timer, expiries[:])
 	l.reopen()
 	l.limitUnsent()
+	l.tickFloods()
 	if l.retry {
 		l.retry = false
 		for i := range l.lists {

@@ -86,6 +86,7 @@ func (h *Handshakes) Accept(fd int, peer netip.AddrPort, from *reactor.Listener)
 		return 0, false
 	}
 	if from.TLS && h.conns.TLSConns.Refuses(fd, h.loop.Now()) {
+		h.loop.Shed(from)
 		h.refuse(fd, peer, push.CloseTLSBusy)
 		return 0, false
 	}

@@ -1,0 +1,53 @@
+package reactor
+
+import (
+	"net/netip"
+	"testing"
+
+	"golang.org/x/sys/unix"
+)
+
+func TestFloodShortensTheListenQueue(t *testing.T) {
+	from := &Listener{Addr: netip.MustParseAddrPort("127.0.0.1:0"), TLS: true}
+	fd, err := from.open()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(fd)
+	l := &Loop{lists: []listening{{fd: fd}}}
+	l.Listeners = []*Listener{from}
+	length := func() uint32 {
+		info, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return info.Sacked // of a listener
+	}
+	usual := length()
+	f := func(kept, shed int, want uint32) {
+		t.Helper()
+		li, wasFlooded := &l.lists[0], length() != usual
+		li.pending, li.flood.accepted = false, kept+shed
+		for range shed {
+			l.Shed(from)
+		}
+		l.now += int64(floodPeriod)
+		l.tickFloods()
+		if length() != want || li.pending != wasFlooded {
+			t.Errorf("%d kept and %d shed: the queue has %d places, want %d; pending %t", kept, shed, length(), want, li.pending)
+		}
+	}
+	f(200, 400, usual)
+	f(0, 100, usual)
+	f(200, 2000, 60)
+	f(300, 300, 90)
+	f(0, 500, 45)
+	f(200, 10, usual)
+	f(0, 2000, floodQueueMin)
+	l.Sockets()
+	if length() != usual {
+		t.Error("a successor process gets a short queue")
+	}
+	from.Inherited = fd
+	f(200, 2000, usual)
+}
