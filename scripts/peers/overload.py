@@ -133,6 +133,7 @@ class Quiet(threading.Thread):
         self.join()
 
 
+PEAK_MAX = 10  # seconds
 SETTLE = 8
 NORMAL = 250  # ms; a message passes up to five processes, and each may have to wait for its quota
 
@@ -191,10 +192,10 @@ def measure(server, options):
         load, at_once = (Reconnects(server), 60) if server.workload == "tls" else (Publishes(server, options.pool), int(7500 * options.cores))
         time.sleep(1)
         for group in server.groups: group.limit(options.cores)
-        before = peak(load, at_once, options.window)
+        before = peak(load, at_once, min(options.window, PEAK_MAX))
         for times in options.times:
             row = step(server, load, crowds, times * before, options.window)
-            after = peak(load, at_once, options.window)
+            after = peak(load, at_once, min(options.window, PEAK_MAX))
             yield dict(row, times=times, peak=(before + after) / 2)  # the speed of a shared machine drifts
             before = after
     finally:
