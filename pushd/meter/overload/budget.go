@@ -173,7 +173,7 @@ func (b *Budget) review(now time.Duration, late bool) {
 	}
 	cleared, backlog := b.served.Swap(0), b.waitingBytes.Load()
 	b.rate.Store((b.rate.Load() + scale(cleared, time.Second, elapsed)) / 2)
-	b.refusals.earn(cleared, b.Size())
+	b.refusals.earn(now, cleared, b.Size())
 	if b.waiting.Load() >= crowd {
 		cleared = b.last.backlog - backlog
 	}

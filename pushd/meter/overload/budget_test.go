@@ -81,7 +81,7 @@ func TestRefusalsAreQuickUnlessTheyAreAFlood(t *testing.T) {
 			}
 		}
 		f(2, 5*time.Second, true)
-		w.occupy(2 * time.Second) // a stall does not make it a flood
+		w.occupy(time.Second) // a stall does not make it a flood
 		f(2, 4*time.Second, true)
 		f(10, 8*time.Second, false)
 		f(2, floodFor, true)

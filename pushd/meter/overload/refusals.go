@@ -9,8 +9,8 @@ const (
 	// refusalsPerServed is enough for twice the peak load, as long as two thirds of the peak are served. A refusal can
 	// cost a third of a served request, so more would take most of the CPU time.
 	refusalsPerServed = 2
-	// creditMax, in sizes of the budget, covers the requests that arrive during a stall of a few seconds.
-	creditMax = 16
+	// creditMax, in sizes of the budget, covers the requests that arrive during a stall of about a second.
+	creditMax = 6
 	// floodFor ends a flood by time, because delayed callers send too little to show whether it continues.
 	floodFor = 30 * time.Second
 )
@@ -25,10 +25,14 @@ type refusals struct {
 }
 
 // earn adds the credit for served bytes, to a budget of a size.
-func (r *refusals) earn(served, size int64) {
+func (r *refusals) earn(now time.Duration, served, size int64) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	r.credit = min(r.credit+refusalsPerServed*served, creditMax*size)
+	most := creditMax * size
+	if now < r.floodEnd { // a flood that continues must be noticed before it harms the admitted work
+		most = refusalsPerServed * size
+	}
+	r.credit = min(r.credit+refusalsPerServed*served, most)
 }
 
 func (r *refusals) endFlood() {
