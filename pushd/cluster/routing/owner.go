@@ -341,9 +341,11 @@ func (ow *owner) deliverAt(gateway *peer, f *fanOut, which []int) {
 
 // markLate covers messages that were still under way when this owner doubted itself. Their client may meanwhile have
 // resumed without them, through the next owner, at a gateway to which they did not go.
+// losses.outdatedMarkers covers those that went out in the last half of Limits.Silence before such a takeover.
 func (ow *owner) markLate(f *fanOut) {
 	now := ow.host.Now()
-	if f.reliedAt == 0 || now-ow.steadyFor(now) <= f.reliedAt {
+	took := now - f.reliedAt
+	if f.reliedAt == 0 || ow.steadyFor(now) >= took || took < ow.host.Limits().Silence/2 {
 		return
 	}
 	for _, p := range ow.sorted {
