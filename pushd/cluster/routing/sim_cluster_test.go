@@ -239,7 +239,7 @@ func (p *process) dial(to *machine) *link.Stepped {
 					continue
 				}
 				decoded := Decode(record)
-				if decoded.kind == kindPublish && c.workload != nil {
+				if decoded.kind == kindPublish {
 					c.noteOwner(p, decoded.batch)
 				}
 				if err := p.Receive(to.name, decoded); err != nil {

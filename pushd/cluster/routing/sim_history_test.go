@@ -11,7 +11,7 @@ import (
 // history describes a finished run for the checker that the tests with real processes use too.
 func (c *cluster) history() *testdelivery.History {
 	s := c.script
-	h := &testdelivery.History{Nodes: len(c.machines), GapMax: gapMax}
+	h := &testdelivery.History{Nodes: len(c.machines), GapMax: gapMax, Takeovers: s.takeovers()}
 	if len(s.faults) == 1 && s.faults[0].kind != "lossy" {
 		h.DelayMax = delayMax
 	}
