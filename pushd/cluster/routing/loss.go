@@ -42,6 +42,9 @@ type peerLosses struct {
 	sentMarkers []sentMarkers
 	outage      outage // of the link, until this node has sent its next hello
 	outdated    outage // the same, until the gateway has sent its next hello
+
+	outdatedAt time.Duration // of the last hello that ended an outage
+	late       markers       // these count only if the link turns out to have failed; see markLate
 }
 
 // sentMarkers is markers that count as delivered once the gateway has confirmed serial.
@@ -188,6 +191,26 @@ func (ls *losses) endAdmissions() {
 func (ls *losses) markOutdated(gateway *peer, o outage) {
 	gateway.outdated.extend(o)
 	gateway.markers.merge(ls.outdatedMarkers(gateway))
+	if gateway.outdated.downAt != 0 {
+		gateway.outdatedAt = ls.host.Now()
+		gateway.late = markers{}
+	}
+}
+
+// markLate covers messages that went only to other gateways, and were confirmed late. If this gateway has lost its link
+// meanwhile, one of their clients may have resumed here without them, through the next owner.
+func (ls *losses) markLate(gateway *peer, messages []Message, sentAt time.Duration) {
+	if gateway.outdated.downAt != 0 || gateway.outdatedAt >= sentAt {
+		ls.markLost(gateway, messages)
+		return
+	}
+	now := ls.host.Now()
+	if now-gateway.late.newest > 2*ls.host.Limits().Silence { // an outage from that time would be known by now
+		gateway.late = markers{}
+	}
+	for i := range messages {
+		gateway.late.addName(messages[i].To, now)
+	}
 }
 
 // outdatedMarkers covers the messages for which this owner has relied on a gateway's subscriptions
@@ -203,11 +226,14 @@ func (ls *losses) outdatedMarkers(gateway *peer) (m markers) {
 	// The records that carry these times may be delayed, and the gateway may have given up the link first.
 	now, silence := ls.host.Now(), ls.host.Limits().Silence
 	from := o.downAt - silence
-	if now-ls.view.SteadyFor(now) > from { // this owner has doubted itself early in the outage; see also owner.markLate
+	if now-ls.view.SteadyFor(now) > from { // this owner has doubted itself early in the outage; see also markLate
 		from += silence / 2
 	}
 	for _, recent := range ls.relied.all {
 		recent.mark(&m, max(1, from), o.failedAt-silence)
+	}
+	if gateway.late.newest >= from {
+		m.merge(gateway.late)
 	}
 	return m
 }

@@ -34,7 +34,7 @@ func TestOnlyUnconfirmedMessagesAreMarkedWhenTheOwnerDoubtsItself(t *testing.T) 
 		owner.isolated = true
 		owner.send(0, 0) // shows the owner that it is cut off
 		w.run(2 * silence)
-		_, marked := owner.byName[w.nodes[2].name].unconfirmed().names[c.name]
+		_, marked := owner.losses.pending(owner.byName[w.nodes[2].name]).names[c.name]
 		if marked == confirmed {
 			t.Errorf("confirmed: %t, marked for another gateway: %t", confirmed, marked)
 		}

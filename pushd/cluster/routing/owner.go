@@ -339,10 +339,9 @@ func (ow *owner) deliverAt(gateway *peer, f *fanOut, which []int) {
 	}
 }
 
-// markLate covers messages that were still under way when this owner doubted itself. Their client may meanwhile have
-// resumed without them, through the next owner, at a gateway to which they did not go.
-// losses.outdatedMarkers covers those that went out in the last half of Limits.Silence before such a takeover.
-func (ow *owner) markLate(f *fanOut) {
+// checkLate finds the fan-outs that losses.outdatedMarkers may leave out, although they were still under way when
+// another owner took over.
+func (ow *owner) checkLate(f *fanOut) {
 	now := ow.host.Now()
 	took := now - f.reliedAt
 	if f.reliedAt == 0 || ow.steadyFor(now) >= took || took < ow.host.Limits().Silence/2 {
@@ -351,7 +350,7 @@ func (ow *owner) markLate(f *fanOut) {
 	for _, p := range ow.sorted {
 		missed := f.sentOnlyToOthers(p)
 		if len(missed) > 0 && p != ow.self && !p.state.Left() {
-			ow.losses.markLost(p, missed)
+			ow.losses.markLate(p, missed, f.reliedAt)
 		}
 	}
 }
@@ -379,7 +378,7 @@ func (ow *owner) partDone(f *fanOut) {
 		return
 	}
 	ow.serving--
-	ow.markLate(f)
+	ow.checkLate(f)
 	ow.ids.remember(f)
 	ow.sendAnswer(f.from, &f.answer, !f.batch.Patient)
 }
