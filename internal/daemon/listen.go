@@ -21,6 +21,9 @@ func ListenUnix(path, what string) (net.Listener, error) {
 		c.Close()
 		return nil, fmt.Errorf("%s %s: %w: another process is listening on it; choose another path", what, path, syscall.EADDRINUSE)
 	}
+	if info, err := os.Lstat(path); err == nil && info.Mode()&(os.ModeSocket|os.ModeSymlink) == 0 {
+		return nil, fmt.Errorf("%s %s: the file exists and is not a socket; choose another path", what, path)
+	}
 	if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, fmt.Errorf("%s: %w", what, err)
 	}
