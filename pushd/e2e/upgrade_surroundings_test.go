@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"sync"
 	"syscall"
 	"testing"
 )
@@ -59,6 +60,28 @@ func TestUpgradeUnderInit(t *testing.T) {
 	p.stop()
 	if !strings.Contains(p.text(), `"msg":"draining"`) {
 		t.Errorf("SIGTERM to the first process did not stop the node:\n%s", p.text())
+	}
+}
+
+func TestStopDuringAnUpgrade(t *testing.T) {
+	t.Parallel()
+	var p *process
+	eventually(t, "SIGTERM arrives during an upgrade", func() bool {
+		p = startPushd(t, "--loops", "1", "--knob", "drain.window=0s")
+		connect(t, p, 10)
+		var once sync.Once
+		u, _ := p.API.Upgrade(t.Context(), func(string) { once.Do(func() { p.signal(syscall.SIGTERM) }) }) // the stop may cut off the response
+		p.exit()
+		before, _, _ := strings.Cut(p.text(), "handed over to the new process")
+		inTime := strings.Contains(before, "stopping; a second signal")
+		if !inTime && u.PID > 0 {
+			_ = syscall.Kill(u.PID, syscall.SIGKILL)
+		}
+		return inTime
+	})
+	eventually(t, "the new process stops", func() bool { return strings.Contains(p.text(), `"connections":10,"cut_off":0`) }, p.text)
+	if !strings.Contains(p.text(), "handed over to the new process") {
+		t.Errorf("the upgrade did not finish before the stop:\n%s", p.text())
 	}
 }
 

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"syscall"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/timeline"
@@ -13,13 +14,25 @@ import (
 
 // Stop closes all connections gracefully, spread over drain.window. It returns when they are gone or ctx is done.
 func (n *Node) Stop(ctx context.Context) error {
-	if n.life.Phase() == lifecycle.HandedOver {
+	if n.hasLeft() {
 		return n.stopAfterUpgrade(ctx)
 	}
-	if !n.life.BeginStop() {
-		return nil
+	if n.life.BeginStop(ctx) {
+		return n.shutDown(ctx)
 	}
-	return n.shutDown(ctx)
+	if n.hasLeft() { // an upgrade has finished meanwhile, so the stop is for the new process
+		return errors.Join(syscall.Kill(n.successor.pid, syscall.SIGTERM), n.stopAfterUpgrade(ctx))
+	}
+	return nil
+}
+
+func (n *Node) hasLeft() bool {
+	select {
+	case <-n.Left():
+		return true
+	default:
+		return false
+	}
 }
 
 // shutDown drains the clients and stops all parts of a node that has started them.

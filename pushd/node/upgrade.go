@@ -21,6 +21,7 @@ import (
 
 // successor is what a node knows of the process that takes over from it.
 type successor struct {
+	pid      int           // set when it has taken over
 	notify   func(pid int) // see OnLeave
 	serves   chan struct{} // closed when it has taken over
 	finished chan struct{} // closed when it no longer needs this process
@@ -71,6 +72,7 @@ func (n *Node) Upgrade(by string, tell func(step string)) (u pushdapi.UpgradeSte
 		return u, fmt.Errorf("%w; the node keeps running unchanged", err)
 	}
 	n.admin.EndProbes()
+	n.successor.pid = u.PID
 	close(n.successor.serves)
 	u.Seconds = time.Since(begin).Seconds()
 	n.log.Info("handed over to the new process", "pid", u.PID, "connections", u.Connections, "silence_s", u.SilenceSeconds, "took_s", u.Seconds)

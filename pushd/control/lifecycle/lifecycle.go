@@ -3,6 +3,7 @@
 package lifecycle
 
 import (
+	"context"
 	"errors"
 	"sync"
 	"sync/atomic"
@@ -47,8 +48,23 @@ func (s *State) Enter(p Phase) { s.phase.Store(int32(p)) }
 // Serving reports whether the process has started, and has not begun to stop.
 func (s *State) Serving() bool { return s.Phase() == Serving }
 
-// BeginStop changes the phase from Serving to Draining. It returns false in any other phase.
-func (s *State) BeginStop() bool { return s.phase.CompareAndSwap(int32(Serving), int32(Draining)) }
+// BeginStop changes the phase from Serving to Draining, and returns false in any other phase. It first waits for the
+// operation in progress, unless ctx ends, because a node must not close the connections that it is handing over.
+func (s *State) BeginStop(ctx context.Context) bool {
+	tick := time.NewTicker(10 * time.Millisecond)
+	defer tick.Stop()
+	for !s.operation.TryLock() {
+		select {
+		case <-ctx.Done():
+			return s.enterDraining()
+		case <-tick.C:
+		}
+	}
+	defer s.operation.Unlock()
+	return s.enterDraining()
+}
+
+func (s *State) enterDraining() bool { return s.phase.CompareAndSwap(int32(Serving), int32(Draining)) }
 
 // Leaving reports whether the process is stopping or has been handed over, and which of the two.
 func (s *State) Leaving() (leaving, upgraded bool) {

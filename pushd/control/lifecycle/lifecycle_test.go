@@ -41,7 +41,7 @@ func TestRestartIsRefusedUnlessTheNodeServesUndisturbed(t *testing.T) {
 	}
 	f("an upgrade is in progress")
 	s.Unlock()
-	if !s.BeginStop() || s.BeginStop() {
+	if !s.BeginStop(t.Context()) || s.BeginStop(t.Context()) {
 		t.Error("a serving node must begin to stop exactly once")
 	}
 	f("the node is draining")
