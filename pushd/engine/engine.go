@@ -301,6 +301,7 @@ func (e *Engine) Close(ctx context.Context) error {
 		e.saveCheckpoint()
 		e.server.Shutdown()
 		e.server.WaitForShutdown()
+		e.recordStop()
 	}()
 	select {
 	case <-done:

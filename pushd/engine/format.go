@@ -14,6 +14,9 @@ type Format interface {
 	HasClusterState(root string) bool
 	MakeStandalone(root string) error
 	FindDamage(root string, replica bool, proceed func() bool) map[string]error
+	RecordStop(root string) error
+	FindMissing(root string) map[string]error
+	ForgetStop(root string) error
 	NeedsSalvage(finding error) bool
 	Salvage(root, stream string) error
 	SalvageLogs(root string) error

@@ -104,12 +104,9 @@ func (s *Store) cutOff(warning string) error {
 
 // recordLoss writes each new finding to its stream, and then removes its marker file.
 func (e *Engine) recordLoss(conn *nats.Conn, found map[string]error) error {
-	js, err := jetstream.New(conn)
-	if err != nil {
-		return err
-	}
+	var err error
 	for stream, damage := range found {
-		failure := markStream(js, stream, crc32.ChecksumIEEE([]byte(damage.Error())))
+		failure := markDamaged(conn, stream, damage)
 		folder := filepath.Join(e.cfg.Store.Format.StreamsDir(filepath.Join(e.cfg.Store.Dir, dirAlone)), stream)
 		gone := errors.Is(failure, jetstream.ErrStreamNotFound) && !exists(folder)
 		if failure != nil && !gone {
@@ -121,7 +118,12 @@ func (e *Engine) recordLoss(conn *nats.Conn, found map[string]error) error {
 	return err
 }
 
-func markStream(js jetstream.JetStream, stream string, finding uint32) error {
+func markDamaged(conn *nats.Conn, stream string, damage error) error {
+	js, err := jetstream.New(conn)
+	if err != nil {
+		return err
+	}
+	finding := crc32.ChecksumIEEE([]byte(damage.Error()))
 	ctx, cancel := context.WithTimeout(context.Background(), askMax)
 	defer cancel()
 	s, err := js.Stream(ctx, stream)

@@ -149,3 +149,13 @@ func (e *Engine) markDropped(stream string, was streamSummary) error {
 	finding := fmt.Appendf(nil, "a block of the stream %s was found truncated or deleted at %s", stream, time.Now().Format(time.RFC3339Nano))
 	return durable.WriteFile(e.marker(stream), finding, 0o600)
 }
+
+// recordStop lets the next start of a replica find truncated and deleted blocks.
+func (e *Engine) recordStop() {
+	if !e.HasReplica() {
+		return
+	}
+	if err := e.cfg.Store.Format.RecordStop(e.streamsRoot()); err != nil {
+		e.cfg.Log.Warn("cannot record the size of the replica, so a truncated file may go unnoticed: check the disk", "err", err)
+	}
+}

@@ -39,12 +39,24 @@ type damage struct {
 	mu      sync.Mutex
 	streams map[string]error
 	found   uint64 // since the start
+
+	salvaged map[string]bool // the streams whose damaged records were removed
+	recorded map[string]bool // the streams of a replica whose loss was recorded; see spread.go
 }
 
 func (d *damage) list() map[string]error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return maps.Clone(d.streams)
+}
+
+func (d *damage) noteSalvaged(streams map[string]error) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.salvaged, d.recorded = map[string]bool{}, map[string]bool{}
+	for stream := range streams {
+		d.salvaged[stream] = true
+	}
 }
 
 // Damage returns why the node's copy of the store lacks messages, or nil.
@@ -102,13 +114,16 @@ func (e *Engine) verifyClosed(dir string, readBlocks bool) {
 	var saved map[string]checkpoint
 	if readBlocks {
 		found = s.Format.FindDamage(dir, replica, func() bool { return true })
-		if !replica {
+		if replica {
+			maps.Copy(found, s.Format.FindMissing(dir))
+		} else {
 			saved = e.checkMetadata(dir, found)
 		}
 	}
 	e.addMarked(found)
 	e.noteDamage(maps.Clone(found)) // before the evidence is removed
-	if err := errors.Join(e.salvage(dir, saved, found), s.Format.SalvageLogs(dir)); err != nil {
+	e.damage.noteSalvaged(found)
+	if err := errors.Join(s.Format.ForgetStop(dir), e.salvage(dir, saved, found), s.Format.SalvageLogs(dir)); err != nil {
 		e.cfg.Log.Error("cannot save the intact data of the damaged store: check the disk", "err", err)
 	}
 	if replica {
@@ -214,6 +229,9 @@ func (e *Engine) othersHave(ctx context.Context, c *nats.Conn, stream string) bo
 		return false
 	}
 	me, leader := e.cfg.Node, info.Cluster.Leader
+	if leader == me && !e.recordSpreadDamage(ctx, c, stream, info.Cluster.Replicas) {
+		return false
+	}
 	current := slices.DeleteFunc(info.Cluster.Replicas, func(p *server.PeerInfo) bool { return p.Name == me || !p.Current || p.Offline })
 	if leader == me && len(current) == copies-1 {
 		_, _ = c.RequestWithContext(ctx, fmt.Sprintf(server.JSApiStreamLeaderStepDownT, stream), nil) // or at the next attempt

@@ -3,6 +3,7 @@ package engine_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -84,16 +85,15 @@ func flipBit(t *testing.T, dir string) {
 	}
 }
 
-func TestOnlyOneDamagedReplicaCanBeRebuiltAtATime(t *testing.T) {
-	t.Parallel()
+// filledReplicas starts three replicas of the stream of fill. start replaces an engine that has ended.
+func filledReplicas(t *testing.T) (engines []*engine.Engine, dirs []string, start func(int)) {
 	var all []keeperapi.Peer
-	var dirs []string
 	for _, id := range []string{"a", "b", "c"} {
 		all, dirs = append(all, keeperapi.Peer{ID: id, Inbox: 3, Copies: testmachine.Address(t)}), append(dirs, t.TempDir())
 	}
-	engines := make([]*engine.Engine, 3)
+	engines = make([]*engine.Engine, 3)
 	others := func(i int) []keeperapi.Peer { return slices.Concat(all[:i:i], all[i+1:]) }
-	start := func(i int) {
+	start = func(i int) {
 		engines[i] = open(t, engine.Config{Node: all[i].ID, Listen: "127.0.0.1:0", Secret: []byte("secret"), Peers: others(i),
 			Store: &engine.Store{Format: natsformat.Format{}, Dir: dirs[i], Max: 1 << 30, Copies: all[i].Copies, Sync: time.Second}})
 		all[i].Address = engines[i].Addr()
@@ -110,6 +110,70 @@ func TestOnlyOneDamagedReplicaCanBeRebuiltAtATime(t *testing.T) {
 	for _, dir := range dirs {
 		until(t, "each replica has all messages", complete(dir))
 	}
+	return engines, dirs, start
+}
+
+func TestShortenedReplicaIsDamaged(t *testing.T) {
+	t.Parallel()
+	engines, dirs, start := filledReplicas(t)
+	for _, e := range engines {
+		end(t, e)
+	}
+	truncated, data := block(dirs[0])
+	deleted, _ := block(dirs[1])
+	if err := errors.Join(os.Truncate(truncated, int64(len(data)/2)), os.Remove(deleted)); err != nil {
+		t.Fatal(err)
+	}
+	for i, damaged := range []bool{true, true, false} {
+		start(i)
+		if err := engines[i].Damage(); damaged != (err != nil) {
+			t.Errorf("replica %d: %v", i, err)
+		}
+	}
+}
+
+func TestDamageThatAnotherReplicaCopiesIsRecorded(t *testing.T) {
+	t.Parallel()
+	engines, dirs, start := filledReplicas(t)
+	end(t, engines[2])
+	ask := func(f func(context.Context, jetstream.JetStream) bool) func() bool {
+		js, err := jetstream.New(conn(t, engines[0].Store))
+		if err != nil {
+			t.Fatal(err)
+		}
+		return func() bool {
+			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
+			defer cancel()
+			return f(ctx, js)
+		}
+	}
+	for _, text := range []string{"missed-one", "missed-two"} {
+		until(t, "a message is stored without c", ask(func(ctx context.Context, js jetstream.JetStream) bool {
+			_, err := js.Publish(ctx, "s", []byte(text), jetstream.WithMsgID(text))
+			return err == nil
+		}))
+	}
+	until(t, "a has both messages", func() bool { _, data := block(dirs[0]); return bytes.Contains(data, []byte("missed-two")) })
+	end(t, engines[0])
+	end(t, engines[1])
+	path, _ := block(dirs[0])
+	if err := editFile(path, func(data []byte) { data[bytes.LastIndex(data, []byte("missed-one"))] ^= 1 }); err != nil {
+		t.Fatal(err)
+	}
+	start(0)
+	start(2)
+	until(t, "the stream has a record of the loss", ask(func(ctx context.Context, js jetstream.JetStream) bool {
+		if engines[0].CanBeRebuilt(t.Context()) {
+			t.Fatal("a would be rebuilt while b is down")
+		}
+		s, err := js.Stream(ctx, "S")
+		return err == nil && engine.IsDamaged(s.CachedInfo())
+	}))
+}
+
+func TestOnlyOneDamagedReplicaCanBeRebuiltAtATime(t *testing.T) {
+	t.Parallel()
+	engines, dirs, start := filledReplicas(t)
 	canBeRebuilt := func(i int) func() bool {
 		return func() bool { return engines[i].CanBeRebuilt(t.Context()) }
 	}

@@ -60,7 +60,7 @@ func (e *Engine) serve() error {
 					if err := e.watchPurges(); err != nil {
 						e.cfg.Log.Warn("cannot watch for purges; a crash during an erasure or restore may be reported as damage", "err", err)
 					}
-				} else if err := errors.Join(e.answerDamage(), e.answerPosition()); err != nil {
+				} else if err := errors.Join(e.answerDamage(), e.answerAbsent(), e.answerPosition()); err != nil {
 					e.cfg.Log.Warn("cannot respond when other replicas ask whether this replica is damaged or complete", "err", err)
 				}
 				if e.cfg.Store.Brings() {

@@ -88,7 +88,7 @@ func (m *Member) reportDamage(ctx context.Context, e *engine.Engine) {
 		case <-pulse.After(engineCheck):
 		}
 		others, _ := m.peers.Others()
-		wanted := others.Current && others.Record != nil && e.CanBeRebuilt(ctx)
+		wanted := e.CanBeRebuilt(ctx) && others.Current && others.Record != nil
 		m.dir.setRebuild(wanted)
 		if wanted {
 			m.wake()

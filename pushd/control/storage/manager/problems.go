@@ -73,13 +73,13 @@ func wasRestored(b *inbox.Inbox) bool { return streams.RestoredOf(b.Log.Info()).
 
 // damage describes the damage to this node's replica, or returns "". e may be nil.
 func (r *Manager) damage(e *engine.Engine) string {
-	const lost = "check the disk. Without another replica the data is lost, and clients that may have missed a message get a gap"
+	const lost = "check the disk. Without an intact replica the data is lost, and clients that may have missed a message get a gap"
 	if e == nil {
 		return ""
 	}
 	switch b, err := r.now.Load(), e.Damage(); {
 	case err != nil && r.c.Member.Replicas() > 1:
-		return fmt.Sprintf("%v; check the disk. A replica is rebuilt once the keepers and the other two are running", err)
+		return fmt.Sprintf("%v; check the disk. A replica is rebuilt once the keepers and the other two are running, unless all three are damaged", err)
 	case err != nil:
 		return fmt.Sprintf("%v; %s", err, lost)
 	case b != nil && r.hasReplica() && engine.IsDamaged(b.Log.Info()):
