@@ -45,6 +45,7 @@ type Options struct {
 type test struct {
 	Options
 	report Report
+	played bool // the shadow has had traffic, perhaps of a step that is being repeated
 }
 
 // Run searches for the highest load that meets the goal. It returns an error only if no step was measured.
@@ -114,6 +115,7 @@ func (t *test) step(ctx context.Context, copies int, load float64) (Step, error)
 		return s, err
 	}
 	defer d.Close()
+	t.played = true
 	playing, stop := context.WithCancelCause(ctx)
 	done := make(chan Played)
 	go func() { // ends with playing
@@ -197,7 +199,7 @@ func (t *test) sample(ctx context.Context, d *drive.Driver) (*sample, error) {
 
 // awaitIdle waits until the shadow has closed the connections of the previous step.
 func (t *test) awaitIdle(ctx context.Context) error {
-	if len(t.report.Steps) == 0 {
+	if !t.played {
 		return nil
 	}
 	for end := time.Now().Add(recoverMax); time.Now().Before(end) && ctx.Err() == nil; pause(ctx, pollEvery) {
