@@ -90,6 +90,8 @@ func start(t testing.TB, edit func(*Config)) (*node.Node, error) {
 	cfg.Knobs = map[string]string{"drain.window": "0s", "publish.wait": "30s", "publish.inbox_wait": "30s"}
 	// The nodes share one process, so on a busy machine all of them would profile it at once.
 	cfg.Knobs["recorder.trigger_sched"] = "0"
+	// A node's checks make connections and messages of their own. Only the speed of the machine would decide whether a test meets one.
+	cfg.Knobs["check.interval"] = "0s"
 	// A socket's path has 107 bytes at most; the test's own folder may be longer.
 	dir, err := os.MkdirTemp("", "pushd")
 	if err != nil {
