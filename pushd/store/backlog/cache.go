@@ -35,10 +35,11 @@ const (
 // have saved it, and a segment is loaded once it has been charged enough. The work for the cache is therefore
 // proportional to the work for the clients, whatever the size of the store.
 type cache struct {
-	client    *streams.Client
-	start     uint64  // the position before the oldest message
-	blockLen  float64 // messages in one of the server's blocks
-	threshold float64 // the charge at which a segment is loaded
+	client     *streams.Client
+	storeBytes uint64
+	start      uint64  // the position before the oldest message
+	blockLen   float64 // messages in one of the server's blocks
+	threshold  float64 // the charge at which a segment is loaded
 
 	started atomic.Int64 // parts that have begun their lookups
 	useful  atomic.Bool  // in this period, there was a hit or a load, and space was left
@@ -89,7 +90,7 @@ func newCache(client *streams.Client, state *jetstream.StreamState) *cache {
 	if state.NumDeleted > 0 { // the server then counts the remaining messages subject by subject
 		loadCost += float64(state.NumSubjects) * scanCost
 	}
-	return &cache{client: client, start: max(1, state.FirstSeq) - 1, blockLen: blockBytes / meanSize, threshold: loadShare * loadCost,
+	return &cache{client: client, storeBytes: state.Bytes, start: max(1, state.FirstSeq) - 1, blockLen: blockBytes / meanSize, threshold: loadShare * loadCost,
 		charges: map[uint64]float64{}, segments: map[uint64]*segment{}}
 }
 

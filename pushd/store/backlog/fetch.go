@@ -96,21 +96,31 @@ func (r *Reader) lookUp(ctx context.Context, c *cache, parts []*part) error {
 		if len(parts) == 0 {
 			return nil
 		}
-		err := r.client.GetMany(ctx, streams.Messages, nextQueries(parts), func(i int, d streams.Direct) {
-			p := parts[i]
-			p.lookups++
-			if d.Seq == 0 {
-				c.charge(p.at, p.upto, false)
-				p.done = true
-				return
+		for rest := parts; len(rest) > 0; {
+			n := min(len(rest), r.heap.admit(c.storeBytes))
+			err := r.lookUpNext(ctx, c, rest[:n])
+			r.heap.done()
+			if err != nil {
+				return err
 			}
-			c.charge(p.at, d.Seq, p.waiting > 0)
-			p.add(d.Message())
-		})
-		if err != nil {
-			return err
+			rest = rest[n:]
 		}
 	}
+}
+
+// lookUpNext adds the next message to each part, in one round trip.
+func (r *Reader) lookUpNext(ctx context.Context, c *cache, parts []*part) error {
+	return r.client.GetMany(ctx, streams.Messages, nextQueries(parts), func(i int, d streams.Direct) {
+		p := parts[i]
+		p.lookups++
+		if d.Seq == 0 {
+			c.charge(p.at, p.upto, false)
+			p.done = true
+			return
+		}
+		c.charge(p.at, d.Seq, p.waiting > 0)
+		p.add(d.Message())
+	})
 }
 
 func nextQueries(parts []*part) [][]byte {
@@ -123,14 +133,20 @@ func nextQueries(parts []*part) [][]byte {
 
 // readRange fills a part, and counts the messages that do not fit.
 func (r *Reader) readRange(ctx context.Context, c *cache, p *part) error {
-	count, size := max(1, batchMessages-len(p.messages)), max(1, p.bytesMax-p.bytes)
-	left, err := r.client.GetRange(ctx, p.subject, p.at, count, size, func(d streams.Direct) {
-		c.charge(p.at, d.Seq, p.waiting > 0)
-		p.add(d.Message())
-	})
-	p.waiting += int64(left)
-	p.more = p.more || left > 0
-	return err
+	for {
+		wanted := max(1, batchMessages-len(p.messages))
+		count := min(wanted, r.heap.admit(c.storeBytes))
+		left, err := r.client.GetRange(ctx, p.subject, p.at, count, max(1, p.bytesMax-p.bytes), func(d streams.Direct) {
+			c.charge(p.at, d.Seq, p.waiting > 0)
+			p.add(d.Message())
+		})
+		r.heap.done()
+		if left == 0 || count == wanted || p.full() {
+			p.waiting += int64(left)
+			p.more = p.more || left > 0
+			return err
+		}
+	}
 }
 
 // checkLag asks the leader about each part whose end only a replica has reported.

@@ -50,6 +50,7 @@ type Reader struct {
 	queue chan store.Ask
 	polls chan *jetstream.StreamInfo // see CountExpired
 	cache atomic.Pointer[cache]      // nil while there are no reads
+	heap  heapGuard
 	count counters
 
 	mu     sync.RWMutex
@@ -64,7 +65,7 @@ type counters struct {
 
 // New returns a Reader.
 func New(client *streams.Client, log *msglog.Log, cursors *acks.Table, config Config) *Reader {
-	return &Reader{client: client, log: log, cursors: cursors, config: config,
+	return &Reader{client: client, log: log, cursors: cursors, config: config, heap: heapGuard{heap: runtimeHeap, collect: collectBlocks},
 		queue: make(chan store.Ask, queuedMax), polls: make(chan *jetstream.StreamInfo, 1)}
 }
 
@@ -120,6 +121,7 @@ func (r *Reader) Look(ctx context.Context, a store.Ask) (*store.Batch, error) {
 func (r *Reader) Report(f *pushdapi.Inbox) {
 	c := &r.count
 	pushdapi.InboxCounters.Add(f, &c.totals)
+	f.ReadPauses = r.heap.pauses.Load()
 	f.DroppedBy = map[string]uint64{pushdapi.InboxMessages: c.overCount.Load(), pushdapi.InboxBytes: c.overBytes.Load(),
 		pushdapi.InboxAge: c.overAge.Load(), pushdapi.InboxDisk: c.overDisk.Load()}
 	for _, n := range f.DroppedBy {

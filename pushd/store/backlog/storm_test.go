@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/inboxtest"
 )
@@ -88,5 +89,29 @@ func TestClientsOfOneNameShareTheirReads(t *testing.T) {
 	}
 	if n := x.Client.Conn.Stats().OutMsgs - before; n > uint64(len(asks)) {
 		t.Errorf("%d requests for %d clients", n, len(asks))
+	}
+}
+
+func TestAFullHeapChangesNoResponse(t *testing.T) {
+	s := inboxtest.NewServer(t)
+	x := inboxtest.Open(t, s, "inbox.cache_bytes_max", "0", "inbox.timeout", "30s")
+	const users = 10
+	x.Fill(400, func(i int) string { return userName(min(i%20, users-1)) }) // the last user needs several responses
+	asks := make([]store.Ask, users)
+	for i := range asks {
+		asks[i] = store.Ask{To: userName(i), Look: true, Floor: true}
+	}
+	want := x.Backlog.Serve(t.Context(), asks...)
+	x.Backlog.FillHeap()
+	for i, got := range x.Backlog.Serve(t.Context(), asks...) {
+		x.Expect(got, inboxtest.Texts(want[i])...)
+		if got.More != want[i].More || got.Upto != want[i].Upto || got.Waiting != want[i].Waiting {
+			t.Errorf("%s gets %+v with a full heap, and %+v otherwise", userName(i), got, want[i])
+		}
+	}
+	var figures pushdapi.Inbox
+	x.Backlog.Report(&figures)
+	if figures.ReadPauses == 0 {
+		t.Error("no pause was counted")
 	}
 }

@@ -3,6 +3,8 @@ package inbox_test
 import (
 	"fmt"
 	"math/rand/v2"
+	"runtime"
+	"runtime/debug"
 	"runtime/metrics"
 	"strconv"
 	"sync"
@@ -23,7 +25,7 @@ import (
 
 // measure reports the CPU time of work, including that of the NATS server, and the peak growth of the heap.
 func measure(b *testing.B, work func()) {
-	before := heap()
+	before := settledHeap()
 	peak := before
 	done := make(chan struct{})
 	var sampler sync.WaitGroup
@@ -49,16 +51,29 @@ func measure(b *testing.B, work func()) {
 	b.ReportMetric(float64(peak-before)/1e6, "heap-MB")
 }
 
+// settledHeap returns the live heap without the blocks that the NATS server has loaded.
+func settledHeap() uint64 {
+	for range 3 {
+		runtime.GC()
+	}
+	return heap()
+}
+
 // BenchmarkScale has 4,000 clients read 5 messages each, and surveys one page. The store has 5 messages per user,
-// in 5 rounds over all users, so each client's messages are spread over the whole store.
+// in 5 rounds over all users, so each client's messages are spread over the whole store. In "limited", 400
+// clients read, and the memory limit lets the heap grow by 512 MiB.
 func BenchmarkScale(b *testing.B) {
 	for _, stored := range []int{50_000, 500_000, 5_000_000} {
 		b.Run(fmt.Sprint(stored), func(b *testing.B) {
 			dir := b.TempDir()
 			x := openBench(b, dir)
 			x.fillDirectly(b, stored, stored/5)
-			b.Run("storm", func(b *testing.B) { measure(b, func() { x.storm(b, 1) }) })
-			b.Run("scattered", func(b *testing.B) { measure(b, func() { x.storm(b, stored/5/stormClients) }) })
+			b.Run("storm", func(b *testing.B) { measure(b, func() { x.storm(b, stormClients, 1) }) })
+			b.Run("scattered", func(b *testing.B) { measure(b, func() { x.storm(b, stormClients, stored/5/stormClients) }) })
+			b.Run("limited", func(b *testing.B) {
+				defer debug.SetMemoryLimit(debug.SetMemoryLimit(int64(settledHeap()) + 512<<20))
+				measure(b, func() { x.storm(b, limitedClients, stored/5/limitedClients) })
+			})
 			b.Run("survey", func(b *testing.B) {
 				measure(b, func() {
 					if _, err := x.Maintenance.Survey(b.Context(), maintenance.SurveyPosition{}, pushdapi.InboxRowsMax/2); err != nil {
@@ -68,7 +83,7 @@ func BenchmarkScale(b *testing.B) {
 			})
 			x.stop()
 			x = openBench(b, dir)
-			b.Run("restarted", func(b *testing.B) { measure(b, func() { x.storm(b, 1) }) })
+			b.Run("restarted", func(b *testing.B) { measure(b, func() { x.storm(b, stormClients, 1) }) })
 		})
 	}
 }
@@ -98,13 +113,16 @@ func (x *bench) fillDirectly(b *testing.B, n, users int) {
 	until(x.Ready)
 }
 
-const stormClients = 4000
+const (
+	stormClients   = 4000
+	limitedClients = 400
+)
 
 // storm reads the messages of every step-th user, in random order. Like a client, it repeats a read that fails.
-func (x *bench) storm(b *testing.B, step int) {
+func (x *bench) storm(b *testing.B, clients, step int) {
 	x.Backlog.DropCache()
 	var all sync.WaitGroup
-	for _, i := range rand.New(rand.NewPCG(1, 1)).Perm(stormClients) {
+	for _, i := range rand.New(rand.NewPCG(1, 1)).Perm(clients) {
 		all.Add(1)
 		a := store.Ask{To: fmt.Sprint("user-", i*step), Floor: true, First: true}
 		a.Got = func(got *store.Batch) {
