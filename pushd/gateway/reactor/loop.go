@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/netip"
+	"runtime"
 	"sync"
 	"time"
 
@@ -132,6 +133,15 @@ func New(c Config) (*Loop, error) {
 // that idle loops do not keep the machine awake.
 func (l *Loop) TickEvery() time.Duration {
 	return 100 * time.Millisecond * time.Duration(max(1, l.Loops/8))
+}
+
+// tickOffset spreads the ticks of more loops than cores over the period. If they all sent their heartbeats at the same
+// instant, messages would wait for a core. Fewer loops tick together, which wakes an idle process less often.
+func (l *Loop) tickOffset(cores int) time.Duration {
+	if l.Loops <= cores {
+		return 0
+	}
+	return l.TickEvery() * time.Duration(l.Index) / time.Duration(l.Loops)
 }
 
 // Now is the clock as read at the beginning of the turn, in ns.
@@ -295,7 +305,7 @@ func (l *Loop) startTimer() error {
 	}
 	l.timer = fd
 	every := unix.NsecToTimespec(int64(l.TickEvery()))
-	first := unix.NsecToTimespec(int64(pulse.Until(l.TickEvery())))
+	first := unix.NsecToTimespec(int64(pulse.Until(l.TickEvery()) + l.tickOffset(runtime.NumCPU())))
 	if err := unix.TimerfdSettime(fd, 0, &unix.ItimerSpec{Interval: every, Value: first}, nil); err != nil {
 		return fmt.Errorf("timerfd: %w", err)
 	}
