@@ -15,7 +15,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/hist"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/rawsys"
 	"github.com/pushfleet/pushfleet/internal/swarm"
 )
 
@@ -65,12 +64,10 @@ const (
 const batchBytes = 16 << 10
 
 // Publisher generates an open-loop load: each message is due at a time that is fixed in advance, and which goes
-// into its payload. One goroutine writes the messages to a pushdapi.Publisher, with a microsecond timer.
+// into its payload. One goroutine writes the messages to a pushdapi.Publisher.
 type Publisher struct {
 	o        Publish
 	clock    swarm.Clock
-	poll     *rawsys.Poller // of the timer alone
-	timer    *rawsys.Timer
 	node     *pushdapi.Client
 	gap      schedule
 	choose   chooser
@@ -109,35 +106,11 @@ func NewPublisher(o Publish) (*Publisher, error) {
 		}
 	}
 	p.node = pushdapi.New(o.Node, pushdapi.Options{UserAgent: "pushctl-bench", Wrap: p.watchBlocking})
-	if err := p.startTimer(); err != nil {
-		p.Close()
-		return nil, err
-	}
 	return p, nil
 }
 
-func (p *Publisher) startTimer() (err error) {
-	p.poll, err = rawsys.NewPoller(1)
-	if err != nil {
-		return err
-	}
-	p.timer, err = rawsys.NewTimer()
-	if err != nil {
-		return err
-	}
-	return p.poll.Add(p.timer.FD(), unix.EPOLLIN|unix.EPOLLET, 0)
-}
-
-// Close frees the timer and the connection; call it after Run.
-func (p *Publisher) Close() {
-	if p.poll != nil {
-		p.poll.Close()
-	}
-	if p.timer != nil {
-		p.timer.Close()
-	}
-	p.node.Close()
-}
+// Close frees the connection; call it after Run.
+func (p *Publisher) Close() { p.node.Close() }
 
 // Snapshot returns what was done so far.
 func (p *Publisher) Snapshot() Published {
@@ -156,16 +129,10 @@ func (p *Publisher) Run(ctx context.Context) error {
 	defer abort()
 	ctx, stop := context.WithCancel(ctx)
 	defer stop()
-	woken := make(chan struct{})
-	context.AfterFunc(ctx, func() {
-		time.AfterFunc(drainMax, abort)
-		p.poll.Wake()
-		close(woken)
-	})
+	context.AfterFunc(ctx, func() { time.AfterFunc(drainMax, abort) })
 	stream := p.node.Publish(streaming, false, p.record)
 	sendErr := p.send(ctx, stream)
 	stop()
-	<-woken // Close must not free the poller earlier
 	_, err := stream.Close()
 	err = cmp.Or(err, sendErr)
 	sum := p.Snapshot()
@@ -197,14 +164,19 @@ func (p *Publisher) send(ctx context.Context, stream *pushdapi.Publisher) error 
 		if p.o.Rate > 0 {
 			next = int64(p.due)
 		}
-		if err := p.timer.Set(&p.poll.Budget, next); err != nil {
-			return err
-		}
-		if _, err := p.poll.Wait(); err != nil {
-			return err
-		}
+		sleepUntil(min(next, now+int64(sleepMax)))
 	}
 	return nil
+}
+
+// sleepMax bounds the time until a sleeping publisher notices that it should stop.
+const sleepMax = 20 * time.Millisecond
+
+// sleepUntil blocks the thread until a time on swarm.Clock, or until a signal arrives. The runtime's timers and its
+// network poller are too late while the workers of the clients keep its threads busy.
+func sleepUntil(ns int64) {
+	due := unix.NsecToTimespec(ns)
+	_ = unix.ClockNanosleep(unix.CLOCK_MONOTONIC, unix.TIMER_ABSTIME, &due, nil)
 }
 
 // build makes a batch of the messages that are due, and returns the number of arrivals in it.
