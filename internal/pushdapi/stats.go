@@ -132,7 +132,7 @@ type Inbox struct {
 	Parked     uint64 `json:"parked" record:"inbox.parked" metric:"pushd_inbox_parked_total" help:"Stored messages that are no longer delivered, after inbox.tries_max deliveries without an acknowledgement."`
 
 	Paced      uint64 `json:"paced,omitempty" help:"Writes that were admitted at a limited rate, because the heap was nearly full."`
-	ReadPauses uint64 `json:"read_pauses,omitempty" help:"Times that reads paused for a garbage collection, because the heap was full."`
+	ReadPauses uint64 `json:"read_pauses,omitempty" added:"5" help:"Times that reads paused for a garbage collection, because the heap was full."`
 
 	// With several shards, the totals are those of all shards. The other fields describe Shard, which is that of
 	// the node's replica; "" is the main shard.
