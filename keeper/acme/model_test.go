@@ -115,11 +115,10 @@ func (x *model) changeItem() {
 		items = x.versions[x.r.IntN(len(x.versions))]
 		what = fmt.Sprint("roll back ", slices.Collect(maps.Keys(items)))
 	}
-	before := x.served()
 	if !x.operate(what, func() error { return x.set("operator", items) }) {
 		return
 	}
-	for name := range before {
+	for _, name := range append(slices.Collect(maps.Keys(x.record)), "own.test") { // a node may serve more than the item has
 		x.dropped[name] = x.dropped[name] || strings.Contains(strings.Join(x.warnings, " "), name)
 	}
 	pairs, _ := tlsfile.ParseBundle(items[configitem.Certificates]) // settings have none
@@ -226,6 +225,22 @@ func (x *model) checkDomains() {
 	}
 }
 
+// keptForOperator returns the names on certificates that must stay, because the operator has installed them for a name
+// outside the record.
+func (x *model) keptForOperator() map[string]bool {
+	kept := map[string]bool{}
+	pairs, _ := tlsfile.ParseBundle(x.item(configitem.Certificates))
+	for i := range pairs {
+		names := tlsfile.DroppedNames(pairs[i:i+1], nil)
+		if slices.ContainsFunc(names, func(name string) bool { return x.record[name] == "" && x.installed[name] }) {
+			for _, name := range names {
+				kept[name] = true
+			}
+		}
+	}
+	return kept
+}
+
 // checkRecovery ends all faults, and requires that the fleet then matches the record.
 func (x *model) checkRecovery() {
 	x.say("all faults end")
@@ -235,8 +250,8 @@ func (x *model) checkRecovery() {
 	x.pass(day)
 	x.settle()
 	x.runHosts(2 * time.Second)
-	served := x.served()
-	maps.DeleteFunc(served, func(name, _ string) bool { return x.record[name] == "" && x.installed[name] })
+	served, kept := x.served(), x.keptForOperator()
+	maps.DeleteFunc(served, func(name, _ string) bool { return x.record[name] == "" && (x.installed[name] || kept[name]) })
 	if !maps.Equal(served, x.record) || x.item(configitem.ACMEChallenge) != nil {
 		x.fail("the fleet has not reached the record")
 	}
