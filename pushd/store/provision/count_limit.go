@@ -40,14 +40,13 @@ func (l CountLimit) Exceeded(after uint64, waiting int64) bool {
 
 // raiseCountLimit gives a stream a configuration that keeps more messages per user, and records the old limit.
 func (p *Provisioner) raiseCountLimit(ctx context.Context, old *jetstream.StreamInfo, want jetstream.StreamConfig) (info *jetstream.StreamInfo, err error) {
-	was, upto := CountLimitOf(old), old.State.LastSeq
+	was, info := CountLimitOf(old), old
 	for range 2 { // the second time with what was stored meanwhile
-		want.Metadata = streams.WithEntry(want.Metadata, metaBefore, fmt.Sprintf(beforeFormat, min(was.before, was.Current), upto))
-		info, err = p.replace(ctx, want)
+		want.Metadata = streams.WithEntry(want.Metadata, metaBefore, fmt.Sprintf(beforeFormat, min(was.before, was.Current), info.State.LastSeq))
+		info, err = p.replace(ctx, info, want)
 		if err != nil {
 			return nil, err
 		}
-		upto = info.State.LastSeq
 	}
 	return info, nil
 }

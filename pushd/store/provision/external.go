@@ -91,7 +91,7 @@ func (p *Provisioner) claim(ctx context.Context, info *jetstream.StreamInfo) (*j
 	}
 	c := info.Config
 	c.Metadata = streams.WithEntry(c.Metadata, metaFleet, owners)
-	claimed, err := p.replace(ctx, c)
+	claimed, err := p.replace(ctx, info, c)
 	if natsformat.LacksSpace(err) { // a server that has reserved too much refuses every update, but still stores
 		return info, nil
 	}

@@ -25,5 +25,5 @@ func (p *Provisioner) enterGeneration(ctx context.Context, info *jetstream.Strea
 	}
 	config := engine.AsReplacement(info)
 	config.Metadata[metaGeneration] = strconv.FormatUint(recorded, 10)
-	return p.replace(ctx, config)
+	return p.replace(ctx, info, config)
 }

@@ -160,3 +160,23 @@ func TestNewStoreNumbersAboveABusyOne(t *testing.T) {
 		t.Errorf("the first message is %d, want at least %d and below 2^53", seq, before)
 	}
 }
+
+func TestLateChangeDoesNotEndAPause(t *testing.T) {
+	c := inboxtest.Defaults(t, inboxtest.NewServer(t).Connect())
+	client, err := streams.New(c.Streams)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p := provision.New(client, c.Provision)
+	before, err := p.Open(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := client.Pause(t.Context(), streams.PausedForRestore, "key"); err != nil {
+		t.Fatal(err)
+	}
+	refusal := p.SetLimits(t.Context(), before, 50, 64<<20)
+	if now, err := client.LeaderInfo(t.Context(), streams.Messages); err != nil || streams.PauseOf(now) == nil || refusal == nil {
+		t.Errorf("the change returned %v, and the stream is %+v, %v", refusal, now, err)
+	}
+}

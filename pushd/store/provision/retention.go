@@ -3,6 +3,7 @@ package provision
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -101,6 +102,10 @@ func (p *Provisioner) adjustRetention(ctx context.Context, info *jetstream.Strea
 		want = Retention{max(want.messages, have.messages), max(want.age, have.age), max(want.bytes, have.bytes)}
 	}
 	now, err := p.configure(ctx, info, want, min(have.bytes, want.bytes))
+	if errors.Is(err, errChanged) { // usually by a node that applies the same knob; the next poll shows what is left to do
+		p.adjusted = last
+		return info
+	}
 	if err != nil {
 		now, p.adjusted.at = info, time.Now().Add(streams.UpdateTimeout-adjustAgain)
 	} else if r := RetentionOf(now); r != have {

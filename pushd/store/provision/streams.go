@@ -105,8 +105,23 @@ func (p *Provisioner) create(ctx context.Context, c jetstream.StreamConfig) (*je
 	return p.repeat(ctx, func(ctx context.Context) (jetstream.Stream, error) { return p.client.JS.CreateStream(ctx, c) })
 }
 
-func (p *Provisioner) replace(ctx context.Context, c jetstream.StreamConfig) (*jetstream.StreamInfo, error) {
-	return p.repeat(ctx, func(ctx context.Context) (jetstream.Stream, error) { return p.client.JS.UpdateStream(ctx, c) })
+var errChanged = errors.New("another node has changed the store's configuration at the same time")
+
+// replace gives a stream the configuration c, which was derived from old. JetStream has no conditional update, so each
+// attempt first checks that old is still current. A repeated request could otherwise undo the pause of a restore.
+func (p *Provisioner) replace(ctx context.Context, old *jetstream.StreamInfo, c jetstream.StreamConfig) (*jetstream.StreamInfo, error) {
+	return p.repeat(ctx, func(ctx context.Context) (jetstream.Stream, error) {
+		s, err := p.client.JS.Stream(ctx, c.Name)
+		switch {
+		case err != nil:
+			return nil, err
+		case identical(&s.CachedInfo().Config, &c): // by another node, or by an attempt that got no response
+			return s, nil
+		case !identical(&s.CachedInfo().Config, &old.Config):
+			return nil, errChanged
+		}
+		return p.client.JS.UpdateStream(ctx, c)
+	})
 }
 
 // update changes the configuration of a stream if it differs. It never removes replicas.
@@ -118,12 +133,16 @@ func (p *Provisioner) update(ctx context.Context, old *jetstream.StreamInfo, wan
 	case want.MaxMsgsPerSubject > old.Config.MaxMsgsPerSubject:
 		return p.raiseCountLimit(ctx, old, want)
 	}
-	return p.replace(ctx, want)
+	return p.replace(ctx, old, want)
 }
 
 func sameConfig(a, b *jetstream.StreamConfig) bool {
 	return a.MaxMsgsPerSubject == b.MaxMsgsPerSubject && a.MaxAge == b.MaxAge && a.MaxBytes == b.MaxBytes && a.Replicas == b.Replicas &&
 		a.AllowDirect == b.AllowDirect && a.Duplicates == b.Duplicates && slices.Equal(a.Subjects, b.Subjects)
+}
+
+func identical(a, b *jetstream.StreamConfig) bool {
+	return sameConfig(a, b) && maps.Equal(a.Metadata, b.Metadata)
 }
 
 // repeat repeats a request with a growing timeout: a cluster may never answer a request that
