@@ -218,7 +218,7 @@ func (s *storedCheck) verify(when string, devices []*storedDevice) {
 			d.mu.Lock()
 			for _, m := range s.sent {
 				if (m.User == d.user || slices.Contains(d.groups, m.Group)) && !d.got[m.ID] {
-					lost = append(lost, fmt.Sprintf("a device of %s at %s lacks %s to %s%s", d.user, d.pos, m.ID, m.User, m.Group))
+					lost = append(lost, fmt.Sprintf("a device of %s at %s, after %d gaps, lacks %s to %s%s", d.user, d.pos, d.gaps, m.ID, m.User, m.Group))
 				}
 			}
 			d.mu.Unlock()

@@ -38,7 +38,7 @@ type recordReader struct {
 	suspended   signal.Signal[bool] // a forwarder replaces the tail
 
 	delivering sync.Mutex    // held while last changes
-	late       bool          // the records that are being read were stored before the reader started
+	existing   uint64        // the newest record from before the reader started, or 0 once it has been read
 	gaveUpAt   time.Time     // see awaitMessages
 	created    time.Time     // of the stream
 	last       atomic.Uint64 // the newest record that was read
@@ -71,16 +71,34 @@ func (r *recordReader) read(ctx context.Context) {
 	if err != nil {
 		return
 	}
-	position := r.begin(s.CachedInfo())
+	newest, err := r.newest(ctx)
+	if err != nil {
+		return
+	}
+	position := r.begin(s.CachedInfo(), newest)
 	r.tail.Run(ctx, func(info *jetstream.StreamInfo) bool {
 		valid := !r.stale.Load() && !r.replaced(info, position)
 		position = r.last.Load()
+		if valid && !r.loaded.Load() { // the newest record may have been erased since
+			if newest, err := r.newest(ctx); err == nil && newest <= position {
+				r.delivering.Lock()
+				defer r.delivering.Unlock()
+				r.caughtUp()
+			}
+		}
 		return valid
 	})
 }
 
+// newest returns the position of the newest record. It asks the leader, because the tail may read from a replica that
+// has just restarted, and reports no pending records although it lacks some.
+func (r *recordReader) newest(ctx context.Context) (uint64, error) {
+	_, seq, err := r.client.GetFromLeader(ctx, streams.Follows, streams.NewestOf(streams.FollowsPrefix+"*"))
+	return seq, err
+}
+
 // begin chooses and returns the position from which to read.
-func (r *recordReader) begin(info *jetstream.StreamInfo) uint64 {
+func (r *recordReader) begin(info *jetstream.StreamInfo, newest uint64) uint64 {
 	r.delivering.Lock()
 	defer r.delivering.Unlock()
 	stale := r.stale.Swap(false)
@@ -94,11 +112,16 @@ func (r *recordReader) begin(info *jetstream.StreamInfo) uint64 {
 		r.moveTo(info.State.LastSeq)
 	}
 	r.created = info.Created
-	r.late = info.State.LastSeq > r.last.Load()
-	if !r.late || info.State.Msgs == 0 {
-		r.sink.inOrder(r.setLoaded)
+	if r.existing = newest; newest <= r.last.Load() {
+		r.caughtUp()
 	}
 	return r.last.Load()
+}
+
+// caughtUp ends the reading of the existing records. The caller holds delivering.
+func (r *recordReader) caughtUp() {
+	r.existing = 0
+	r.sink.inOrder(r.setLoaded)
 }
 
 // replaced reports whether the stream ends before a position that was read earlier, and not merely because
@@ -122,8 +145,8 @@ func (r *recordReader) moveTo(seq uint64) {
 }
 
 func (r *recordReader) deliver(msg jetstream.Msg, meta *jetstream.MsgMetadata) {
-	if meta.NumPending == 0 {
-		defer r.sink.inOrder(r.setLoaded)
+	if r.existing != 0 && meta.Sequence.Stream >= r.existing {
+		defer r.caughtUp()
 	}
 	name, ok := streams.ReadName(nil, strings.TrimPrefix(msg.Subject(), streams.FollowsPrefix))
 	var stored streams.FollowsRecord
@@ -131,8 +154,7 @@ func (r *recordReader) deliver(msg jetstream.Msg, meta *jetstream.MsgMetadata) {
 		return
 	}
 	r.awaitMessages(&stored)
-	r.sink.applyRecord(forward.Record{User: string(name), Groups: stored.Groups, StoredAt: meta.Timestamp.UnixNano(), Late: r.late}, meta.Sequence.Stream)
-	r.late = r.late && meta.NumPending > 0
+	r.sink.applyRecord(forward.Record{User: string(name), Groups: stored.Groups, StoredAt: meta.Timestamp.UnixNano(), Late: r.existing != 0}, meta.Sequence.Stream)
 	r.moveTo(meta.Sequence.Stream)
 }
 
