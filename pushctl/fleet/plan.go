@@ -143,6 +143,15 @@ func (u *plan) compare(ctx context.Context) error {
 	if err := now.Err(); err != nil {
 		return err
 	}
+	if wait := untilLatencySettles(u.were, now.Vals); wait > 0 {
+		fmt.Fprintf(u.Err, "the latency is higher, but still includes the start of a node; comparing again in %s\n", wait)
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(wait):
+			return u.compare(ctx)
+		}
+	}
 	for i, s := range now.Vals {
 		worse := worse(u.were[i], s)
 		if u.guard != nil && worse == "" {
@@ -156,6 +165,22 @@ func (u *plan) compare(ctx context.Context) error {
 	}
 	return nil
 }
+
+// latencyWindow is the longest time that a node's latency covers.
+const latencyWindow = 20 * time.Second
+
+// untilLatencySettles returns the time until no node that looks slower has its start in its latency. That happens after
+// a short --soak, because the start delays the few messages that the node has had.
+func untilLatencySettles(were, are []*pushdapi.Stats) (wait time.Duration) {
+	for i, is := range are {
+		if slower(were[i], is) {
+			wait = max(wait, latencyWindow-time.Duration(is.UptimeSeconds)*time.Second)
+		}
+	}
+	return wait
+}
+
+func slower(was, is *pushdapi.Stats) bool { return is.OwnLatency().P99 > 2*was.OwnLatency().P99+0.05 }
 
 // comeAndGo is how many clients of a small node may leave by themselves while it is watched.
 const comeAndGo = 10
@@ -171,7 +196,7 @@ func worse(was, is *pushdapi.Stats) string {
 		return fmt.Sprintf("only %s of %s remain", units.Count(is.Connections.Total), units.Plural(was.Connections.Total, "connection"))
 	case is.Dropped.S10 > 2*was.Dropped.S10+1:
 		return fmt.Sprintf("messages are dropped at %s, up from %s", units.Rate(is.Dropped.S10), units.Rate(was.Dropped.S10))
-	case is.OwnLatency().P99 > 2*was.OwnLatency().P99+0.05:
+	case slower(was, is):
 		return fmt.Sprintf("p99 delivery latency is %s, up from %s", units.Seconds(is.OwnLatency().P99), units.Seconds(was.OwnLatency().P99))
 	}
 	return ""

@@ -1,0 +1,22 @@
+package fleet
+
+import (
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+func TestLatencyOfAStartIsNoVerdict(t *testing.T) {
+	f := func(p99, uptime float64, want time.Duration) {
+		t.Helper()
+		was := &pushdapi.Stats{Latency: pushdapi.Quantiles{P99: 0.027}}
+		is := &pushdapi.Stats{Latency: pushdapi.Quantiles{P99: p99}, UptimeSeconds: uptime}
+		if got := untilLatencySettles([]*pushdapi.Stats{was}, []*pushdapi.Stats{is}); got != want {
+			t.Errorf("p99 %g s after %g s: waits %s, want %s", p99, uptime, got, want)
+		}
+	}
+	f(0.129, 7.5, 13*time.Second)
+	f(0.129, 20, 0)
+	f(0.030, 7.5, 0)
+}
