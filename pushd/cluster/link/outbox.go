@@ -22,7 +22,8 @@ type outbox struct {
 	peerBusy   bool      // the peer has frames that it has not handled yet
 	retries    int       // timeouts since the last acknowledgement
 	progressAt time.Time // the last acknowledgement, or the first frame in flight
-	sealedAt   time.Time // limits a busy link to about one frame per millisecond
+	periodAt   time.Time // when the current batchPeriod began
+	inPeriod   int       // urgent records in the frames that were completed since
 
 	writing *byte     // the first byte of the frame in Config.Send, whose buffer must not be reused
 	buffers sync.Pool // of acknowledged frames; records are added under the routing lock, where allocating is costly
@@ -36,8 +37,15 @@ type frame struct {
 	seq     uint64
 	records uint32
 	at      time.Time // of the first record
-	urgent  bool
+	urgent  int       // of records
 }
+
+// A link that has sent batchFrom urgent records within batchPeriod collects further ones for the rest of that time. Slower
+// traffic never waits, because Go's timers make a short wait last a whole millisecond.
+const (
+	batchPeriod = time.Millisecond
+	batchFrom   = 3
+)
 
 func (o *outbox) size() int64 { return o.bytes }
 
@@ -54,10 +62,12 @@ func (o *outbox) add(record []byte, urgent bool, now time.Time) (wake bool) {
 		}
 		o.open = frame{b: (*pooled)[:headSize], pooled: pooled, at: now}
 	}
-	wake = before == 0 || urgent && !o.open.urgent
+	wake = before == 0 || urgent && o.open.urgent == 0
 	o.open.b = codec.AppendBytes(o.open.b, record)
 	o.open.records++
-	o.open.urgent = o.open.urgent || urgent
+	if urgent {
+		o.open.urgent++
+	}
 	o.bytes += int64(len(o.open.b) - before)
 	o.count(now, 1, 0, 0)
 	return wake
@@ -72,6 +82,7 @@ func (o *outbox) count(now time.Time, added, removed, bytes uint32) {
 func (o *outbox) seal() {
 	o.seq++
 	o.stats.Frames++
+	o.inPeriod += o.open.urgent
 	o.open.seq = o.seq
 	o.frames = append(o.frames, o.open)
 	o.open = frame{}
@@ -98,8 +109,8 @@ func (o *outbox) next(now time.Time, timeout, ackIn time.Duration) (f *frame, wa
 		if delay := o.batchDelay(now, ackIn); delay > 0 {
 			return nil, min(wait, delay)
 		}
-		if o.open.urgent && now.Sub(o.sealedAt) >= time.Millisecond {
-			o.sealedAt = now
+		if o.open.urgent > 0 && now.Sub(o.periodAt) >= batchPeriod {
+			o.periodAt, o.inPeriod = now, 0
 		}
 		o.seal()
 	}
@@ -120,10 +131,10 @@ func (o *outbox) fits(f *frame) bool { return o.inFlight == 0 || o.inFlight+int6
 // batchDelay is how long the open frame waits for further records.
 func (o *outbox) batchDelay(now time.Time, ackIn time.Duration) time.Duration {
 	switch {
-	case !o.open.urgent:
+	case o.open.urgent == 0:
 		return min(ackIn, ackWithin-now.Sub(o.open.at))
-	case o.inFlight > 0 && len(o.open.b) < frameSize/2:
-		return time.Millisecond - now.Sub(o.sealedAt)
+	case o.inFlight > 0 && o.inPeriod >= batchFrom && len(o.open.b) < frameSize/2:
+		return batchPeriod - now.Sub(o.periodAt)
 	}
 	return 0
 }
