@@ -32,7 +32,7 @@ type Heartbeat struct {
 	sockets lateSockets
 	loss    lossSample
 
-	cursor     uint32 // of the sweep
+	cursor     uint32 // the sweep's next slot, minus 1
 	sweeps     uint32
 	sweptAt    uint32        // the time in ms up to which ticks have been counted
 	sweepTime  time.Duration // until a connection is looked at again
@@ -100,18 +100,29 @@ func (h *Heartbeat) sweep() {
 	n := high/ticks + 1
 	h.sweepTime = time.Duration((high-2)/n+1) * h.loop.TickEvery()
 	for n = min(n*h.ticksDue(), max(n, high-1)); n > 0; n-- {
-		h.cursor++
-		if h.cursor >= high {
-			h.cursor = 1
-			h.sweeps++
-		}
-		if c := h.conns.Conn(h.cursor); c.State() == conn.StateOpen {
+		slot := h.cursor + 1
+		if c := h.conns.Conn(slot); c.State() == conn.StateOpen {
 			if h.reviewing() {
 				h.WatchSilence(c)
 			}
-			h.beat(h.cursor, c)
+			h.beat(slot, c)
+		}
+		if h.cursor = nextInSweep(h.cursor, high-1); h.cursor == 0 {
+			h.sweeps++
 		}
 	}
+}
+
+// sweepStride is the distance between the slots that a sweep visits in a row. Neighbouring slots connected at about the same
+// time, so their pings are due in the same sweep. Visiting them in order would send those pings in one burst.
+const sweepStride = 256
+
+// nextInSweep returns the index after i among n, or 0 at the end of a sweep.
+func nextInSweep(i, n uint32) uint32 {
+	if i+sweepStride < n {
+		return i + sweepStride
+	}
+	return min(i%sweepStride+1, n) % min(sweepStride, n)
 }
 
 // beat is one heartbeat's look at a connection.
