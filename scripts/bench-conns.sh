@@ -8,6 +8,12 @@
 #
 #   TLS=on RAMP=max BESIDE=200 FOR=5s scripts/bench-conns.sh 20000
 set -eu
+# The run gets a network namespace with a hash table for all its sockets (Linux 6.1 or later). With the machine's table,
+# which has a bucket for every 100 KB of memory, finding the socket of a packet takes a quarter of a heartbeat's time.
+if [ -z "${BENCH_ALONE:-}" ]; then
+	BENCH_ALONE=1 exec unshare -rn sh -c 'echo 4194304 >/proc/sys/net/ipv4/tcp_child_ehash_entries; exec unshare -n "$@"' sh "$0" "$@"
+fi
+ip link set lo up
 cd "$(dirname "$0")/.."
 conns=${1:-200000}
 for=${FOR:-30s}
