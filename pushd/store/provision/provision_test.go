@@ -12,6 +12,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/inboxtest"
 	"github.com/pushfleet/pushfleet/pushd/store/provision"
@@ -167,6 +168,7 @@ func TestLateChangeDoesNotEndAPause(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	testwait.For(time.Minute).Until(t, "the connection", client.Conn.IsConnected)
 	p := provision.New(client, c.Provision)
 	before, err := p.Open(t.Context())
 	if err != nil {
