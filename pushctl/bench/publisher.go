@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math/rand/v2"
 	"net"
-	"runtime"
 	"sync"
 	"syscall"
 	"time"
@@ -148,7 +147,6 @@ func (p *Publisher) Run(ctx context.Context) error {
 
 // send writes what is due when it is due.
 func (p *Publisher) send(ctx context.Context, stream *pushdapi.Publisher) error {
-	defer preferThisThread()()
 	if p.o.Received != nil {
 		p.received = p.o.Received()
 	}
@@ -169,23 +167,6 @@ func (p *Publisher) send(ctx context.Context, stream *pushdapi.Publisher) error 
 		sleepUntil(min(next, now+int64(sleepMax)))
 	}
 	return nil
-}
-
-// preferThisThread locks the goroutine to its thread, and gives that a short time slice. Linux 6.12 and later then run it
-// as soon as it wakes, even if the cores are busy. Older kernels ignore the request.
-func preferThisThread() (undo func()) {
-	runtime.LockOSThread()
-	setSlice := func(d time.Duration) {
-		if attr, err := unix.SchedGetAttr(0, 0); err == nil {
-			attr.Runtime = uint64(d)
-			_ = unix.SchedSetAttr(0, attr, 0) // the lag shows whether the publisher keeps up
-		}
-	}
-	setSlice(100 * time.Microsecond)
-	return func() {
-		setSlice(0)
-		runtime.UnlockOSThread()
-	}
 }
 
 // sleepMax bounds the time until a sleeping publisher notices that it should stop.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"runtime"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -72,8 +71,7 @@ func (r *run) plan(c Clients) error {
 	r.swarm = s
 	p := s.Plan()
 	r.report.Plan = &p
-	// The publisher's schedule and connection must not wait for the workers in Go's scheduler.
-	runtime.GOMAXPROCS(max(runtime.GOMAXPROCS(0), p.Workers+2))
+	makeRoomForPublisher(p.Workers)
 	r.out.linef("plan: %v", p)
 	return nil
 }
