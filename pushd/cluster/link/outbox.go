@@ -37,7 +37,7 @@ type frame struct {
 	seq     uint64
 	records uint32
 	at      time.Time // of the first record
-	urgent  int       // of records
+	urgent  int       // the number of urgent records
 }
 
 // A link that has sent batchFrom urgent records within batchPeriod collects further ones for the rest of that time. Slower
