@@ -336,7 +336,7 @@ func (m *Member) apiError(err error) error {
 	case errors.Is(err, store.ErrOutcomeUnknown):
 		e.Code = keeperapi.CodeUnknownState
 		e.Message += ": the change may or may not be applied; check before trying again"
-	case errors.Is(err, store.ErrBusy), errors.Is(err, store.ErrShutdown):
+	case errors.Is(err, store.ErrBusy), errors.Is(err, store.ErrShutdown), errors.Is(err, store.ErrTransfer):
 		e.Code = keeperapi.CodeBusy
 	default:
 		return err

@@ -118,6 +118,9 @@ var (
 	ErrShutdown = errors.New("the keeper is stopping")
 	// ErrBusy: Config.InflightMax commands are on their way. Nothing changed.
 	ErrBusy = errors.New("too many commands are in progress; try again")
+	// ErrTransfer: the leader could not pass on its leadership before its own removal. Raft gives
+	// a transfer one election timeout, which a slow disk can exceed. No member was removed.
+	ErrTransfer = errors.New("the leader must hand over before its removal; try again")
 )
 
 // applyError turns what raft says of a command into our errors. An error that

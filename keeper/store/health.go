@@ -86,6 +86,7 @@ func judge(before Health, m seen, l look) Health {
 		}
 		if r.LeaderID != l.self {
 			h.OK, h.Reason = false, "follows a different leader, or has no leader"
+			h.Known = !before.Since.IsZero() // the first round can come before the news of the election
 		}
 		if max(r.Reads, 1) < l.written {
 			h.OK, h.Reason = false, "its release is too old: upgrade it"

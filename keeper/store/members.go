@@ -178,7 +178,7 @@ func (s *Store) Remove(ctx context.Context, id string) error {
 		return fmt.Errorf("%s is the last voter and cannot be removed", id)
 	case id == s.cfg.ID:
 		if err := s.Transfer(ctx, ""); err != nil {
-			return fmt.Errorf("transfer leadership before the removal: %w", err)
+			return fmt.Errorf("%w (%v)", ErrTransfer, err)
 		}
 		return s.notLeader()
 	}

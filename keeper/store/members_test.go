@@ -181,6 +181,32 @@ func TestNonvoterWaits(t *testing.T) {
 	}
 }
 
+func TestRemovalOfLeaderIsRepeatableAfterFailedTransfer(t *testing.T) {
+	t.Parallel()
+	pipes := newPipeNet()
+	c := newCluster3(t, pipes)
+	var gone string
+	c.eventually("a failed transfer", func() bool { // the leader may step down before it is asked
+		l := c.leader()
+		gone = l.cfg.ID
+		pipes.split(true, c.address(gone))
+		defer pipes.split(false, c.address(gone))
+		return errors.Is(l.Remove(t.Context(), gone), ErrTransfer)
+	})
+	c.eventually("the removal", func() bool { return c.leader().Remove(t.Context(), gone) == nil })
+}
+
+func TestNewLeaderWaitsWithItsVerdict(t *testing.T) {
+	l := look{now: time.Unix(1, 0), self: "a", members: []seen{{"b", true, &reply{ID: "b"}}, {"c", true, nil}}}
+	first, _ := next(nil, l)
+	if first["b"].Known || !first["c"].Known {
+		t.Errorf("the first round: %+v", first)
+	}
+	if second, _ := next(first, l); !second["b"].Known || second["b"].OK {
+		t.Errorf("the second round: %+v", second)
+	}
+}
+
 func TestRemove(t *testing.T) {
 	t.Parallel()
 	c := newCluster3(t, newPipeNet())
@@ -190,7 +216,7 @@ func TestRemove(t *testing.T) {
 	}
 	// The leader hands over; its successor removes it.
 	gone := l.cfg.ID
-	if err := l.Remove(t.Context(), gone); !errors.As(err, &ErrNotLeader{}) {
+	if err := l.Remove(t.Context(), gone); !errors.As(err, &ErrNotLeader{}) && !errors.Is(err, ErrTransfer) {
 		t.Fatalf("the leader removed itself: %v", err)
 	}
 	c.eventually("removal", func() bool { return c.leader().Remove(t.Context(), gone) == nil })
