@@ -43,5 +43,7 @@ func TestReport(t *testing.T) {
 	f([]string{"output TestA panic: timed out", "fail -"}, false, false, "panic: timed out", "FAILED: p")
 	f([]string{"output TestA a_test.go:7: got 2", "output TestA more", "output TestA --- n1", "output TestA log", "fail TestA"}, false, false,
 		"FAILED: p TestA\n\ta_test.go:7: got 2\n\tmore\n0 passed")
+	f([]string{"output TestA a_test.go:7: 1", "output TestA 2", "output TestA 3", "output TestA 4", "output TestA 5", "output TestA 6",
+		"output TestA 7", "output TestA 8", "output TestA cause", "fail TestA"}, false, false, "\t4\n\t...\n\t6\n\t7\n\t8\n\tcause\n")
 	f(nil, false, false)
 }

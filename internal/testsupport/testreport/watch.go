@@ -101,23 +101,27 @@ func skipReason(output []string) string {
 	return "no test ran"
 }
 
-// lastMessages returns the first lines of each of a test's last messages. The summary repeats them, because the
-// full output may be far up in a long log.
+// lastMessages returns the first and last lines of each of a test's last messages. The summary repeats them, because
+// the full output may be far up in a long log.
 func lastMessages(output []string) string {
-	const count, perMessage, length = 24, 6, 500
-	var lines []string
-	left := 0 // lines of the current message
+	const count, perEnd, length = 24, 4, 500
+	var messages [][]string
+	open := false
 	for _, line := range output {
 		if messageStart.MatchString(line) {
-			left = perMessage
+			messages, open = append(messages, nil), true
 		}
-		if strings.Contains(line, "--- ") { // the heading of a process's log, or the test's result
-			left = 0
+		open = open && !strings.Contains(line, "--- ") // the heading of a process's log, or the test's result
+		if line = strings.TrimSpace(line); open && line != "" {
+			messages[len(messages)-1] = append(messages[len(messages)-1], fmt.Sprintf("\t%.*s\n", length, line))
 		}
-		if left > 0 {
-			left--
-			lines = append(lines, fmt.Sprintf("\t%.*s\n", length, strings.TrimSpace(line)))
+	}
+	var lines []string
+	for _, m := range messages {
+		if len(m) > 2*perEnd {
+			m = slices.Replace(m, perEnd, len(m)-perEnd, "\t...\n")
 		}
+		lines = append(lines, m...)
 	}
 	return strings.Join(lines[max(0, len(lines)-count):], "")
 }
