@@ -12,8 +12,10 @@ import (
 	"github.com/hashicorp/raft"
 	boltdb "github.com/hashicorp/raft-boltdb/v2"
 	"github.com/hashicorp/raft-wal/migrate"
-	"github.com/pushfleet/pushfleet/internal/durable"
 	"go.etcd.io/bbolt"
+
+	"github.com/pushfleet/pushfleet/internal/durable"
+	"github.com/pushfleet/pushfleet/internal/filelock"
 )
 
 const (
@@ -24,7 +26,7 @@ const (
 
 // disk is everything durable of a member.
 type disk struct {
-	lock  *os.File
+	lock  *filelock.Lock
 	log   *durableLog
 	logs  raft.LogStore // log behind a cache
 	snaps raft.SnapshotStore
@@ -45,7 +47,7 @@ func openDisk(c Config) (*disk, error) {
 		err = fmt.Errorf("%w; free some disk space", err)
 	}
 	if err != nil {
-		return nil, errors.Join(err, lock.Close())
+		return nil, errors.Join(err, lock.Release())
 	}
 	return d, nil
 }
@@ -64,7 +66,7 @@ func (d *disk) open(c Config) (err error) {
 	return nil
 }
 
-func (d *disk) close() error { return errors.Join(d.log.Close(), d.lock.Close()) }
+func (d *disk) close() error { return errors.Join(d.log.Close(), d.lock.Release()) }
 
 func walDir(dir string) string { return filepath.Join(dir, "wal") }
 
@@ -123,21 +125,12 @@ func copyLog(to *durableLog, from *boltdb.BoltStore) error {
 
 // lockDir makes sure that one process uses the directory. The lock ends with
 // the process.
-func lockDir(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, "LOCK"), os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
+func lockDir(dir string) (*filelock.Lock, error) {
+	lock, err := filelock.Try(filepath.Join(dir, "LOCK"))
+	if errors.Is(err, filelock.ErrHeld) {
+		return nil, fmt.Errorf("state directory %s is in use by a running keeper; stop it first: %w", dir, err)
+	} else if err != nil {
 		return nil, fmt.Errorf("lock the state directory: %w", err)
 	}
-	err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-	// A process that another goroutine starts has our descriptors until its
-	// exec, and with them a lock that we have just given back.
-	for try := 0; errors.Is(err, syscall.EWOULDBLOCK) && try < 50; try++ {
-		time.Sleep(10 * time.Millisecond)
-		err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
-	}
-	if err != nil {
-		f.Close()
-		return nil, fmt.Errorf("state directory %s is in use by a running keeper; stop it first: %w", dir, err)
-	}
-	return f, nil
+	return lock, nil
 }

@@ -7,13 +7,13 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"os"
 	"path/filepath"
 	"runtime"
 	"strconv"
 	"sync"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/filelock"
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/record"
@@ -78,7 +78,7 @@ type Recorder struct {
 
 	// Owned by the goroutine.
 	sampler *sampler
-	lock    *os.File // held while the files are open
+	lock    *filelock.Lock // held while the files are open
 	retry   time.Time
 	second  ring
 	long    ring
@@ -358,7 +358,7 @@ func (r *Recorder) shut(now time.Time, why string) {
 		}
 	}
 	if r.lock != nil {
-		r.lock.Close()
+		_ = r.lock.Release() // at the latest, the lock ends with the process
 		r.lock = nil
 	}
 	r.thinned, r.earlier, r.retry = 0, record.Record{}, time.Time{}

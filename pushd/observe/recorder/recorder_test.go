@@ -363,10 +363,10 @@ func TestOneFolderHasOneRecorder(t *testing.T) {
 	if _, err := lock(dir); err == nil || !strings.Contains(err.Error(), "--state-dir") {
 		t.Errorf("the second: %v", err)
 	}
-	first.Close()
+	first.Release()
 	again, err := lock(dir)
 	must(t, err)
-	again.Close()
+	again.Release()
 }
 
 func TestStateAndCopy(t *testing.T) {

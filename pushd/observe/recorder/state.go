@@ -12,8 +12,7 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
+	"github.com/pushfleet/pushfleet/internal/filelock"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/record"
 )
@@ -132,19 +131,13 @@ func (r *Recorder) Copy(w io.Writer, q pushdapi.RecQuery) error {
 }
 
 // lock keeps other processes, and other nodes of this one, out of a folder
-// until it is closed.
-func lock(dir string) (*os.File, error) {
-	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_CREATE|os.O_RDWR, 0o600)
-	if err != nil {
-		return nil, err
-	}
-	err = unix.Flock(int(f.Fd()), unix.LOCK_EX|unix.LOCK_NB)
-	if err == nil {
-		return f, nil
-	}
-	f.Close()
-	if errors.Is(err, unix.EWOULDBLOCK) {
+// until it is released.
+func lock(dir string) (*filelock.Lock, error) {
+	l, err := filelock.Try(filepath.Join(dir, "lock"))
+	if errors.Is(err, filelock.ErrHeld) {
 		return nil, fmt.Errorf("another node is recording in %s: give each node its own --state-dir", dir)
+	} else if err != nil {
+		return nil, fmt.Errorf("lock %s: %w", dir, err)
 	}
-	return nil, fmt.Errorf("lock %s: %w", dir, err)
+	return l, nil
 }
