@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
@@ -42,8 +43,12 @@ func tallies(s *pushdapi.Stats) map[row]tally {
 func publishes(s *pushdapi.Stats, accepted uint64, include func(pushdapi.TrafficRow) bool) tally {
 	t := tally{accepted, map[failure]uint64{}}
 	for _, r := range s.APIRefusals {
-		if include(r) {
-			t.failed[failure{r.Code, r.Name}] = r.Total + r.Extra
+		if !include(r) {
+			continue
+		}
+		t.failed[failure{r.Code, r.Name}] = r.Total + r.Extra
+		if r.Code == push.DropStore.String() { // the node had accepted these before the store failed
+			t.succeeded -= min(t.succeeded, r.Total+r.Extra)
 		}
 	}
 	return t

@@ -291,7 +291,9 @@ func describeFailure(open *entry, e *effect, h harm, risen []*series, steps int)
 	open.Evidence = fmt.Sprintf("%s with the reason %q (%s%s)%s", e.counted, top.Reason, perSecond(top.counts.last(steps).mean()), from, explain(top.Kind, top.Reason, top.detail))
 }
 
-func percent(share float64) string { return fmt.Sprintf("%.0f %%", math.Ceil(100*min(1, share)-0.001)) }
+func percent(share float64) string {
+	return fmt.Sprintf("%d %%", int(math.Ceil(100*min(1, share)-0.001)))
+}
 
 // perSecond returns the rate of a count in one step. In a sentence, the dash of units.Rate would not read as 0.
 func perSecond(count float64) string {
