@@ -152,7 +152,7 @@ func TestNodeRules(t *testing.T) {
 	f("store_slow", "fsync", func(s *stats) { s.StoreDisk.SyncSeconds = 2 })
 	f("store_slow", "median", func(s *stats) { s.Inbox.Write.P50 = 2 })
 	f("store_slow", "gc.memory_limit", func(s *stats) { s.Inbox.Paced++ })
-	f("store_slow", "backlogs arrive slowly", func(s *stats) { s.Inbox.ReadPauses++ })
+	f("store_slow", "for their stored messages", func(s *stats) { s.Inbox.ReadWaitSeconds = 6 })
 	f("store_slow", "4 s", func(s *stats) { s.StaleSeconds = 4 })
 	f("store_not_forwarded", "reads every stored message", func(s *stats) { s.Inbox.Stores = []pushdapi.Store{{Node: "gw-1"}} })
 	f("not_stored", "3 messages of the class stored", func(s *stats) { s.Inbox, s.Totals.Unstored = nil, 3 })

@@ -52,6 +52,7 @@ const (
 	linkWaitMax       = time.Second
 	eventWaitMax      = 10 * time.Second
 	storeWaitMax      = time.Second
+	readWaitMax       = 5 * time.Second
 	staleMax          = 3 * time.Second
 	diskLow           = 1 << 30 // or a tenth of a smaller disk
 	drainMax          = 15 * time.Minute

@@ -89,8 +89,8 @@ func storeSlow(s, before *pushdapi.Stats) string {
 		return "an fsync on the replica's disk takes " + units.Seconds(s.StoreDisk.SyncSeconds) + ", which delays stored messages"
 	case s.Inbox != nil && before != nil && before.Inbox != nil && s.Inbox.Paced > before.Inbox.Paced:
 		return "the heap is close to gc.memory_limit, so the node limits the rate of stored messages; give it more memory"
-	case s.Inbox != nil && before != nil && before.Inbox != nil && s.Inbox.ReadPauses > before.Inbox.ReadPauses:
-		return "the stored messages that clients are reading exceed gc.memory_limit, so backlogs arrive slowly; give the node more memory"
+	case s.Inbox != nil && s.Inbox.Ready && s.Inbox.ReadWaitSeconds > readWaitMax.Seconds():
+		return "clients have waited " + units.Seconds(s.Inbox.ReadWaitSeconds) + " for their stored messages; if the heap is close to gc.memory_limit, give the node more memory"
 	case s.Inbox != nil && s.Inbox.Ready && s.Inbox.Write.P50 > storeWaitMax.Seconds():
 		return "storing a message takes " + units.Seconds(s.Inbox.Write.P50) + " (median)"
 	}

@@ -131,8 +131,10 @@ type Inbox struct {
 	Dropped    uint64 `json:"dropped" record:"inbox.dropped" metric:"pushd_inbox_dropped_total" help:"Stored messages that a user missed because of a retention limit."`
 	Parked     uint64 `json:"parked" record:"inbox.parked" metric:"pushd_inbox_parked_total" help:"Stored messages that are no longer delivered, after inbox.tries_max deliveries without an acknowledgement."`
 
-	Paced      uint64 `json:"paced,omitempty" help:"Writes that were admitted at a limited rate, because the heap was nearly full."`
-	ReadPauses uint64 `json:"read_pauses,omitempty" added:"5" help:"Times that reads paused for a garbage collection, because the heap was full."`
+	Paced uint64 `json:"paced,omitempty" help:"Writes that were admitted at a limited rate, because the heap was nearly full."`
+
+	// ReadWaitSeconds is the age of the oldest unanswered request for stored messages, in any shard.
+	ReadWaitSeconds float64 `json:"read_wait_seconds,omitempty" added:"5"`
 
 	// With several shards, the totals are those of all shards. The other fields describe Shard, which is that of
 	// the node's replica; "" is the main shard.

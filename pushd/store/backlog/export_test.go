@@ -57,15 +57,18 @@ func (r *Reader) ExpiryChecker(ctx context.Context) func(*jetstream.StreamInfo) 
 func (r *Reader) MayExpire() bool { return mayExpire(r.log.Info()) }
 
 // FillHeap makes the reader see a large store, and a heap that exceeds its limit whenever it has admitted a read.
-func (r *Reader) FillHeap() {
+// It returns the number of pauses for a garbage collection.
+func (r *Reader) FillHeap() (pauses *int) {
+	pauses = new(int)
 	const limit = 256 << 20
 	var used int64
 	r.heap.heap = func() (int64, int64) {
 		used += limit
 		return used, limit
 	}
-	r.heap.collect = func() { used = 0 }
+	r.heap.collect = func() { used, *pauses = 0, *pauses+1 }
 	c := newCache(r.client, &r.log.Info().State)
 	c.storeBytes = 1 << 40
 	r.cache.Store(c)
+	return pauses
 }

@@ -1,6 +1,7 @@
 package backlog
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync/atomic"
@@ -16,6 +17,9 @@ import (
 //   - A lookup returns only the next message. The server finds the first message of a subject in a block through
 //     an index, and scans only between two messages in the same block. Many lookups share one round trip.
 //   - The cache has the segments of the log through which many lookups have scanned.
+//
+// While the heap is full, each garbage collection drops the server's blocks. Parts then advance side by side with
+// lookups only, so that they share each block. A range read would load the same blocks again for every part.
 const (
 	lookupPartsMin = 4  // fewer parts use range reads
 	lookupPartsMax = 64 // per round trip, so that the later parts gain from the cache
@@ -67,8 +71,11 @@ func (r *Reader) fetch(ctx context.Context, parts []*part) error {
 	c := r.currentCache()
 	if len(parts) >= lookupPartsMin || c.inUse() {
 		for rest := parts; len(rest) > 0; {
-			n := c.admit(len(rest))
-			if err := r.lookUp(ctx, c, slices.Clone(rest[:n])); err != nil {
+			n, lookups := c.admit(len(rest)), lookupsMax
+			if r.heap.isFull(c.storeBytes) {
+				n, lookups = min(len(rest), lookupPartsMax), batchMessages
+			}
+			if err := r.lookUp(ctx, c, slices.Clone(rest[:n]), lookups); err != nil {
 				return err
 			}
 			rest = rest[n:]
@@ -86,16 +93,17 @@ func (r *Reader) fetch(ctx context.Context, parts []*part) error {
 	return nil
 }
 
-// lookUp advances parts through the cache and by lookups, until each is done or needs a range read.
-func (r *Reader) lookUp(ctx context.Context, c *cache, parts []*part) error {
+// lookUp advances parts through the cache and by a number of lookups, until each is done or needs a range read.
+func (r *Reader) lookUp(ctx context.Context, c *cache, parts []*part, lookups int) error {
 	for {
 		if err := c.advance(ctx, parts); err != nil {
 			return err
 		}
-		parts = slices.DeleteFunc(parts, func(p *part) bool { return p.done || p.full() || p.lookups == lookupsMax || isSet(p.canceled) })
+		parts = slices.DeleteFunc(parts, func(p *part) bool { return p.done || p.full() || p.lookups == lookups || isSet(p.canceled) })
 		if len(parts) == 0 {
 			return nil
 		}
+		slices.SortFunc(parts, func(a, b *part) int { return cmp.Compare(a.at, b.at) })
 		for rest := parts; len(rest) > 0; {
 			n := min(len(rest), r.heap.admit(c.storeBytes))
 			err := r.lookUpNext(ctx, c, rest[:n])

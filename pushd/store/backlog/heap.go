@@ -5,7 +5,6 @@ import (
 	"runtime"
 	"runtime/metrics"
 	"sync"
-	"sync/atomic"
 )
 
 const (
@@ -23,7 +22,6 @@ const (
 type heapGuard struct {
 	heap    func() (used, limit int64)
 	collect func()
-	pauses  atomic.Uint64
 
 	reading sync.RWMutex // held by each read, and exclusively by a pause
 	mu      sync.Mutex
@@ -43,15 +41,22 @@ func (g *heapGuard) admit(storeBytes uint64) int {
 
 func (g *heapGuard) done() { g.reading.RUnlock() }
 
+// isFull reports whether the runtime must collect so often that the blocks of such a store do not stay loaded.
+func (g *heapGuard) isFull(storeBytes uint64) bool {
+	used, limit := g.heap()
+	return storeBytes > uint64(slackOf(limit)) && used > limit/4*3
+}
+
+func slackOf(limit int64) int64 { return max(limit/slackDivisor, workers*blockBytes) }
+
 func (g *heapGuard) makeRoom(storeBytes uint64) int {
 	used, limit := g.heap()
 	g.floor = min(g.floor, used)
-	slack := max(limit/slackDivisor, workers*blockBytes)
+	slack := slackOf(limit)
 	if storeBytes <= uint64(slack) { // also without a limit
 		return math.MaxInt
 	}
 	if used-slack > max(limit, g.floor) {
-		g.pauses.Add(1)
 		g.reading.Lock()
 		g.collect()
 		g.reading.Unlock()

@@ -8,9 +8,10 @@ import (
 func TestHeapGuard(t *testing.T) {
 	const mib = 1 << 20
 	var used, limit, live int64
+	var pauses uint64
 	g := heapGuard{
 		heap:    func() (int64, int64) { return used, limit },
-		collect: func() { used = live },
+		collect: func() { used, pauses = live, pauses+1 },
 	}
 	for _, c := range []struct {
 		name                     string
@@ -32,8 +33,8 @@ func TestHeapGuard(t *testing.T) {
 		used, live, limit = c.used, c.live, c.limit
 		count := g.admit(uint64(c.store))
 		g.done()
-		if count != c.count || g.pauses.Load() != c.pauses {
-			t.Errorf("%s: %d reads after %d pauses, want %d after %d", c.name, count, g.pauses.Load(), c.count, c.pauses)
+		if count != c.count || pauses != c.pauses {
+			t.Errorf("%s: %d reads after %d pauses, want %d after %d", c.name, count, pauses, c.count, c.pauses)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"context"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -47,14 +48,21 @@ type Reader struct {
 	cursors *acks.Table
 	config  Config
 
-	queue chan store.Ask
+	queue chan queuedAsk
 	polls chan *jetstream.StreamInfo // see CountExpired
 	cache atomic.Pointer[cache]      // nil while there are no reads
 	heap  heapGuard
 	count counters
+	// oldestAsk has, for each worker, when the first request that it serves was queued; nil if the worker is idle.
+	oldestAsk [workers]atomic.Pointer[time.Time]
 
 	mu     sync.RWMutex
 	closed bool
+}
+
+type queuedAsk struct {
+	store.Ask
+	since time.Time
 }
 
 type counters struct {
@@ -66,14 +74,14 @@ type counters struct {
 // New returns a Reader.
 func New(client *streams.Client, log *msglog.Log, cursors *acks.Table, config Config) *Reader {
 	return &Reader{client: client, log: log, cursors: cursors, config: config, heap: heapGuard{heap: runtimeHeap, collect: collectBlocks},
-		queue: make(chan store.Ask, queuedMax), polls: make(chan *jetstream.StreamInfo, 1)}
+		queue: make(chan queuedAsk, queuedMax), polls: make(chan *jetstream.StreamInfo, 1)}
 }
 
 // Run serves requests until ctx is done, and then fails the requests that are still queued.
 func (r *Reader) Run(ctx context.Context) {
 	var tasks sync.WaitGroup
-	for range workers {
-		tasks.Go(func() { r.work(ctx) })
+	for i := range workers {
+		tasks.Go(func() { r.work(ctx, &r.oldestAsk[i]) })
 	}
 	r.watchExpiry(ctx)
 	tasks.Wait()
@@ -94,7 +102,7 @@ func (r *Reader) Read(a store.Ask) bool {
 		return false
 	}
 	select {
-	case r.queue <- a:
+	case r.queue <- queuedAsk{a, time.Now()}:
 		return true
 	default:
 		return false
@@ -121,7 +129,11 @@ func (r *Reader) Look(ctx context.Context, a store.Ask) (*store.Batch, error) {
 func (r *Reader) Report(f *pushdapi.Inbox) {
 	c := &r.count
 	pushdapi.InboxCounters.Add(f, &c.totals)
-	f.ReadPauses = r.heap.pauses.Load()
+	for i := range r.oldestAsk {
+		if since := r.oldestAsk[i].Load(); since != nil {
+			f.ReadWaitSeconds = max(f.ReadWaitSeconds, time.Since(*since).Seconds())
+		}
+	}
 	f.DroppedBy = map[string]uint64{pushdapi.InboxMessages: c.overCount.Load(), pushdapi.InboxBytes: c.overBytes.Load(),
 		pushdapi.InboxAge: c.overAge.Load(), pushdapi.InboxDisk: c.overDisk.Load()}
 	for _, n := range f.DroppedBy {
@@ -129,13 +141,15 @@ func (r *Reader) Report(f *pushdapi.Inbox) {
 	}
 }
 
-func (r *Reader) work(ctx context.Context) {
+func (r *Reader) work(ctx context.Context, oldest *atomic.Pointer[time.Time]) {
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case a := <-r.queue:
-			r.serve(ctx, r.withQueued(a))
+			oldest.Store(&a.since)
+			r.serve(ctx, r.withQueued(a.Ask))
+			oldest.Store(nil)
 		}
 	}
 }
@@ -143,10 +157,14 @@ func (r *Reader) work(ctx context.Context) {
 // withQueued returns a request together with those that wait behind it.
 func (r *Reader) withQueued(first store.Ask) []store.Ask {
 	asks := []store.Ask{first}
-	for len(asks) < togetherMax {
+	together := togetherMax
+	if r.heap.isFull(r.log.Info().State.Bytes) {
+		together = lookupPartsMax // the responses stay in the heap until the last is complete
+	}
+	for len(asks) < together {
 		select {
 		case a := <-r.queue:
-			asks = append(asks, a)
+			asks = append(asks, a.Ask)
 		default:
 			return asks
 		}

@@ -1,14 +1,20 @@
 package backlog_test
 
 import (
+	"encoding/json"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"testing"
+
+	"github.com/nats-io/nats.go"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/inboxtest"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
 func userName(i int) string { return fmt.Sprint("user ", i) }
@@ -102,16 +108,66 @@ func TestAFullHeapChangesNoResponse(t *testing.T) {
 		asks[i] = store.Ask{To: userName(i), Look: true, Floor: true}
 	}
 	want := x.Backlog.Serve(t.Context(), asks...)
-	x.Backlog.FillHeap()
+	pauses := x.Backlog.FillHeap()
 	for i, got := range x.Backlog.Serve(t.Context(), asks...) {
 		x.Expect(got, inboxtest.Texts(want[i])...)
 		if got.More != want[i].More || got.Upto != want[i].Upto || got.Waiting != want[i].Waiting {
 			t.Errorf("%s gets %+v with a full heap, and %+v otherwise", userName(i), got, want[i])
 		}
 	}
-	var figures pushdapi.Inbox
-	x.Backlog.Report(&figures)
-	if figures.ReadPauses == 0 {
-		t.Error("no pause was counted")
+	if *pauses == 0 {
+		t.Error("the reads never paused")
 	}
+}
+
+func TestClientsReadSideBySideWhileTheHeapIsFull(t *testing.T) {
+	s := inboxtest.NewServer(t)
+	x, spy := inboxtest.Open(t, s, "inbox.cache_bytes_max", "0", "inbox.timeout", "30s"), inboxtest.Open(t, s)
+	const users, each = 10, 20
+	x.Fill(users*each, func(i int) string { return userName(i % users) })
+	asks := make([]store.Ask, users)
+	for i := range asks {
+		asks[i] = store.Ask{To: userName(i), Look: true, Floor: true}
+	}
+	queries := make(chan *nats.Msg, 10*users*each)
+	_, err := spy.Client.Conn.ChanSubscribe("$JS.API.DIRECT.GET."+streams.Messages, queries)
+	if err = errors.Join(err, spy.Client.Conn.Flush()); err != nil {
+		t.Fatal(err)
+	}
+	x.Backlog.FillHeap()
+	x.Backlog.Serve(t.Context(), asks...)
+	var lookups []uint64
+	for len(lookups) < users*each {
+		var query struct {
+			Subject    string `json:"next_by_subj"`
+			Seq, Batch uint64
+		}
+		if err := json.Unmarshal((<-queries).Data, &query); err != nil {
+			t.Fatal(err)
+		}
+		if query.Subject == "" || strings.ContainsAny(query.Subject, "*>") { // not for a client
+			continue
+		}
+		if query.Batch > 0 {
+			t.Fatalf("a range read after %d lookups", len(lookups))
+		}
+		lookups = append(lookups, query.Seq)
+	}
+	if !slices.IsSorted(lookups) {
+		t.Errorf("the lookups go back in the log: %v", lookups)
+	}
+}
+
+func TestAnUnansweredReadIsReported(t *testing.T) {
+	x := inboxtest.Open(t, inboxtest.NewServer(t))
+	wait := func() float64 {
+		var figures pushdapi.Inbox
+		x.Backlog.Report(&figures)
+		return figures.ReadWaitSeconds
+	}
+	answered := make(chan struct{})
+	x.Backlog.Read(store.Ask{To: "ann", Look: true, Got: func(*store.Batch) { answered <- struct{}{} }})
+	x.Await("a wait", func() bool { return wait() > 0 })
+	<-answered
+	x.Await("the end of the wait", func() bool { return wait() == 0 })
 }

@@ -67,6 +67,7 @@ func (l *Layout) merge(parts []manager.Figures, own store.Shard) manager.Figures
 		if store.Shard(i) != own {
 			pushdapi.InboxCounters.Add(sum, b)
 			sum.Waiting += b.Waiting
+			sum.ReadWaitSeconds = max(sum.ReadWaitSeconds, b.ReadWaitSeconds)
 		}
 	}
 	return all
