@@ -23,13 +23,13 @@ type row struct{ request, app string }
 // tallies reads the outcomes that the node counts anyway, so that they cost nothing per message.
 func tallies(s *pushdapi.Stats) map[row]tally {
 	all := map[row]tally{
-		{pushdapi.RequestPublish, ""}: publishes(s, s.Totals.Published, func(pushdapi.TrafficRow) bool { return true }),
+		{pushdapi.RequestPublish, ""}: publishes(s, s.Totals.Published, s.DroppedBy, func(pushdapi.TrafficRow) bool { return true }),
 		{pushdapi.RequestDeliver, ""}: deliveries(s.Totals.Delivered, s.DroppedBy),
 		{pushdapi.RequestWebhook, ""}: webhooks(s.BackEnds()...),
 	}
 	const overRate = "app_rate" // the application counts these itself, whatever the token
 	for _, a := range s.Apps {
-		publish := publishes(s, a.Published, func(r pushdapi.TrafficRow) bool {
+		publish := publishes(s, a.Published, s.AppDrops[a.Name], func(r pushdapi.TrafficRow) bool {
 			return r.Code != overRate && s.TokenApps[r.Name] == a.Name
 		})
 		publish.failed[failure{reason: overRate}] = a.RefusedBy["publish_rate_max"]
@@ -40,18 +40,20 @@ func tallies(s *pushdapi.Stats) map[row]tally {
 	return all
 }
 
-func publishes(s *pushdapi.Stats, accepted uint64, include func(pushdapi.TrafficRow) bool) tally {
-	t := tally{accepted, map[failure]uint64{}}
+// publishes counts a message that the store has not taken only as a failure, although the node had accepted it.
+func publishes(s *pushdapi.Stats, accepted uint64, dropped map[string]uint64, include func(pushdapi.TrafficRow) bool) tally {
+	failed, notStored := map[failure]uint64{}, failure{reason: push.DropStore.String()}
 	for _, r := range s.APIRefusals {
-		if !include(r) {
-			continue
-		}
-		t.failed[failure{r.Code, r.Name}] = r.Total + r.Extra
-		if r.Code == push.DropStore.String() { // the node had accepted these before the store failed
-			t.succeeded -= min(t.succeeded, r.Total+r.Extra)
+		switch {
+		case !include(r):
+		case r.Code == notStored.reason:
+			failed[notStored] += r.Total + r.Extra
+		default:
+			failed[failure{r.Code, r.Name}] = r.Total + r.Extra
 		}
 	}
-	return t
+	failed[notStored] = max(failed[notStored], dropped[notStored.reason]) // a stream, or a list of users, has more drops than refusals
+	return tally{accepted - min(accepted, failed[notStored]), failed}
 }
 
 func deliveries(delivered uint64, dropped map[string]uint64) tally {

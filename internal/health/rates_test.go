@@ -39,8 +39,9 @@ func TestRatesByApplicationAndWindow(t *testing.T) {
 func TestPublishesThatTheStoreRefusesAreNoSuccess(t *testing.T) {
 	before, now := &stats{}, &stats{}
 	before.Totals.Published, now.Totals.Published = 50, 150
-	now.APIRefusals = []pushdapi.TrafficRow{{Name: "web", Code: "store", Total: 90}}
-	if got := countedOutcomes(now, before)[0]; got.Succeeded != 10 || got.Refused != 90 || got.Total != 150 {
+	now.APIRefusals = []pushdapi.TrafficRow{{Name: "web", Code: "store", Total: 9}}
+	now.DroppedBy = map[string]uint64{"store": 90}
+	if got := countedOutcomes(now, before)[1]; got.Request != pushdapi.RequestPublish || got.Succeeded != 10 || got.Refused != 90 || got.Total != 150 {
 		t.Errorf("%+v", got)
 	}
 }
