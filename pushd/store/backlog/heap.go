@@ -47,6 +47,14 @@ func (g *heapGuard) isFull(storeBytes uint64) bool {
 	return storeBytes > uint64(slackOf(limit)) && used > limit/4*3
 }
 
+// responses returns how many requests one worker may serve together, if messages have that mean size. Their responses
+// stay in the heap until the last is complete, and those of all workers may take a quarter of the limit.
+func (g *heapGuard) responses(messageBytes uint64) int {
+	_, limit := g.heap()
+	each := int64(min(batchBytes, batchMessages*(entryOverhead+messageBytes)))
+	return int(min(max(limit/4/workers/each, 2*lookupPartsMin), togetherMax))
+}
+
 func slackOf(limit int64) int64 { return max(limit/slackDivisor, workers*blockBytes) }
 
 func (g *heapGuard) makeRoom(storeBytes uint64) int {

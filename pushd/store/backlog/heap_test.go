@@ -38,3 +38,22 @@ func TestHeapGuard(t *testing.T) {
 		}
 	}
 }
+
+func TestResponsesFitTheLimit(t *testing.T) {
+	for _, c := range []struct {
+		limit        int64
+		messageBytes uint64
+		want         int
+	}{
+		{math.MaxInt64, 64 << 10, togetherMax},
+		{256 << 20, 200, togetherMax},
+		{128 << 20, 6000, 20},
+		{256 << 20, 64 << 10, 32},
+		{1 << 20, 64 << 10, 8},
+	} {
+		g := heapGuard{heap: func() (int64, int64) { return 0, c.limit }}
+		if got := g.responses(c.messageBytes); got != c.want {
+			t.Errorf("%+v: %d", c, got)
+		}
+	}
+}

@@ -157,10 +157,8 @@ func (r *Reader) work(ctx context.Context, oldest *atomic.Pointer[time.Time]) {
 // withQueued returns a request together with those that wait behind it.
 func (r *Reader) withQueued(first store.Ask) []store.Ask {
 	asks := []store.Ask{first}
-	together := togetherMax
-	if r.heap.isFull(r.log.Info().State.Bytes) {
-		together = lookupPartsMax // the responses stay in the heap until the last is complete
-	}
+	state := &r.log.Info().State
+	together := r.heap.responses(state.Bytes / max(1, state.Msgs))
 	for len(asks) < together {
 		select {
 		case a := <-r.queue:
