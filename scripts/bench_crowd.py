@@ -131,3 +131,10 @@ print("Time, and CPU of all servers for each message or user; medians.\n")
 print("| | 50,000 are stored, 500 at a time | 10,000 come for 5 each | a message to 30,000 |\n|---|--:|--:|--:|")
 for server, columns in took.items():
     print("| %s | %s |" % (server.name, " | ".join("%.2f s, %.0f µs" % tuple(map(statistics.median, zip(*c))) for c in columns)))
+
+print("\nThe CPU time of pushd divided by that of the other system in the same round; median (lowest, highest).\n")
+print("| | stored | fetched | a message to 30,000 |\n|---|--:|--:|--:|")
+ours, *others = took
+for server in others:
+    ratios = ([a / b for (_, a), (_, b) in zip(mine, theirs)] for mine, theirs in zip(took[ours], took[server]))
+    print("| %s | %s |" % (server.name, " | ".join(map(middle, ratios))))
