@@ -18,6 +18,12 @@ const (
 	budgetMax = receipt.OpenMax * 3 / 4 * overload.RequestBytes
 	// routingCost is the cost of an ordinary message to one target, without its data.
 	routingCost = 256
+	// memberCost is the cost of a delivery to one member of a group, without its data.
+	memberCost = 128
+	// membersMax is the most members that count. After so many, a fan-out gives way to the loop's other work.
+	membersMax = 64
+	// copyShare is the ratio of the cost of reading a message's data to that of writing it to one more member.
+	copyShare = 16
 
 	// dataMin is the least memory for the data of an application's large calls.
 	dataMin = 16 << 20
@@ -95,11 +101,27 @@ func (p *Broker) waitingRequests() (n int64) {
 
 // costOf estimates the work for a message, in bytes of a budget. Each stored copy costs as much as a request.
 func (p *Broker) costOf(m *message.Message) int64 {
-	fixed := routingCost
+	targets, size := int64(m.Weight()), int64(len(m.Data))
 	if p.stores(m) {
-		fixed = overload.RequestBytes
+		return targets * (size + overload.RequestBytes)
 	}
-	return int64(m.Weight()) * int64(len(m.Data)+fixed)
+	return targets*(size+routingCost) + p.membersOf(m)*(size/copyShare+memberCost)
+}
+
+// membersOf returns the number of connections on this node that count for a message to groups or to everybody.
+func (p *Broker) membersOf(m *message.Message) (n int64) {
+	switch {
+	case m.User.Given() || len(m.Users) > 0:
+		return 0
+	case m.Group.Given():
+		return min(membersMax, p.Router.GroupSize(m.Group.View()))
+	case len(m.Groups) == 0:
+		return membersMax
+	}
+	for i := range m.Groups {
+		n += min(membersMax, p.Router.GroupSize(m.Groups[i].View()))
+	}
+	return n
 }
 
 func isHeavy(cost int64) bool { return cost >= 2*overload.RequestBytes }
@@ -144,11 +166,11 @@ func (c *Call) freeData() {
 	}
 }
 
-// leavesWork reports whether a call ends while the store or the links still have much work for it. If it were
-// refunded then, the budget would keep admitting calls while the backlog grows.
+// leavesWork reports whether a call ends while the store, the links or the loops still have much work for it. If it
+// were refunded then, the budget would keep admitting calls while the backlog grows.
 func (c *Call) leavesWork() bool {
 	unawaited := c.stores && c.until == 0
-	heavy := c.forwarded && isHeavy(c.cost) && c.p.hasSpareReceipts() // a failed node must not use up the receipts
+	heavy := isHeavy(c.cost) && c.p.hasSpareReceipts() // a failed node must not use up the receipts
 	return c.budget != nil && (unawaited || heavy) && c.receipt.Pending() > 0
 }
 

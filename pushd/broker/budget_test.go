@@ -48,6 +48,7 @@ func busyBroker(t *testing.T, blocks bool) *broker.Broker {
 	r.Broker = broker.New(config)
 	r.Broker.Clock = func() int64 { return int64(time.Since(began)) }
 	r.Broker.Receipts = receipt.NewTable(receipt.OpenMax)
+	r.FakeLoops.Receipts = r.Broker.Receipts
 	r.Apps = apps.New(knob.NewRegistry(), []string{"quiet"})
 	r.Inbox = &slowStore{broker: r.Broker, blocks: blocks}
 	return r.Broker
@@ -394,5 +395,62 @@ func TestFullBudgetOfTheStoreHoldsUpNothingElse(t *testing.T) {
 		f(stored, false)
 		f(`{"user":"bob","data":1}`, true)
 		f(`{"user":"quiet:ann","data":1,"class":"stored"}`, true)
+	})
+}
+
+func TestFloodToGroupsLeavesABoundedBacklog(t *testing.T) {
+	f := func(name string, publish func(t *testing.T, b *broker.Broker)) {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b := busyBroker(t, false)
+				b.CPU.Busy() // begins the measurement
+				time.Sleep(time.Second)
+				for range 400 {
+					if _, err := b.Router.GroupJoin("hall", 0); err != nil {
+						t.Fatal(err)
+					}
+				}
+				loops := b.Loops.(*brokertest.Loops)
+				loops.Hold = true
+				var flood sync.WaitGroup
+				flood.Go(func() { publish(t, b) })
+				time.Sleep(5 * time.Second)
+				backlog := len(loops.Seen())
+				if backlog == 0 || backlog > overload.BudgetMin/(8<<10) {
+					t.Errorf("%d messages wait for the loop", backlog)
+				}
+				if !b.MayStart(broker.Options{}, parse(t, `{"user":"quiet:ann","data":1}`)) {
+					t.Error("another application has to wait")
+				}
+				loops.ReleaseHeld()
+				if flood.Wait(); len(loops.Seen()) != 1000 {
+					t.Errorf("%d of 1000 messages have reached the loop", len(loops.Seen()))
+				}
+			})
+		})
+	}
+	requests := func(body string, wait time.Duration) func(*testing.T, *broker.Broker) {
+		return func(t *testing.T, b *broker.Broker) {
+			for range 1000 {
+				if _, err := b.Publish(t.Context(), broker.Options{Wait: wait, MayRefuse: true}, parse(t, body)); err != nil {
+					t.Error(err)
+				}
+			}
+		}
+	}
+	f("no wait", requests(`{"group":"hall","data":1}`, 0))
+	f("short wait", requests(`{"groups":["hall","empty"],"data":1}`, time.Millisecond))
+	f("stream", func(t *testing.T, b *broker.Broker) {
+		s, err := b.OpenStream(broker.Caller{}, true)
+		if err != nil {
+			t.Error(err)
+			return
+		}
+		defer s.Close()
+		for range 1000 {
+			s.Begin()
+			s.Add(parse(t, `{"group":"hall","data":1}`))
+			s.End()
+		}
 	})
 }

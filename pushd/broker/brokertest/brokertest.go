@@ -26,7 +26,7 @@ import (
 type Loops struct {
 	n        int
 	msgs     *slab.Messages
-	receipts *receipt.Table
+	Receipts *receipt.Table
 
 	mu    sync.Mutex
 	room  int // items that fit; negative: any number
@@ -75,10 +75,10 @@ func (l *Loops) Flush(int) {}
 
 func (l *Loops) settle(it reactor.Item) {
 	if it.Kind == reactor.KindSend {
-		l.receipts.Settle(it.Receipt, push.DropNone, 1)
+		l.Receipts.Settle(it.Receipt, push.DropNone, 1)
 	} else {
-		l.receipts.Count(it.Receipt, push.DropNone, 5) // connections of each loop
-		l.receipts.Finish(it.Receipt, 1)
+		l.Receipts.Count(it.Receipt, push.DropNone, 5) // connections of each loop
+		l.Receipts.Finish(it.Receipt, 1)
 	}
 	l.msgs.Heard(it.Msg)
 	l.msgs.Release(it.Msg)
@@ -183,7 +183,7 @@ func New(t testing.TB, set ...string) *Rig {
 		t.Fatal(err)
 	}
 	tab := receipt.NewTable(64)
-	r.FakeLoops = &Loops{n: 2, msgs: msgs, receipts: tab, room: -1}
+	r.FakeLoops = &Loops{n: 2, msgs: msgs, Receipts: tab, room: -1}
 	past, err := history.New(history.Config{Clock: clock.Now})
 	if err != nil {
 		t.Fatal(err)
