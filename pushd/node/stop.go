@@ -10,6 +10,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushd/control/lifecycle"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tap"
+	"github.com/pushfleet/pushfleet/pushd/observe/conns"
 )
 
 // Stop closes all connections gracefully, spread over drain.window. It returns when they are gone or ctx is done.
@@ -51,7 +52,7 @@ func (n *Node) shutDown(ctx context.Context) error {
 	}
 	n.releaseOwned(ctx)
 	n.nodeInfo.Gather(ctx)
-	n.loops.Drain(ctx, window)
+	n.loops.Drain(ctx, window, conns.UsableCores())
 	n.leaveFleet(ctx)
 	n.tuner.Close()
 	n.recorder.Close("the node stopped")

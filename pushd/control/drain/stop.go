@@ -2,22 +2,22 @@ package drain
 
 import (
 	"context"
-	"runtime"
 	"time"
 )
 
-// closeCost is the CPU time to cut off one connection, most of it in the kernel.
-const closeCost = 20 * time.Microsecond
+// closeCost is twice the measured CPU time to cut off one connection, most of which is in the kernel.
+const closeCost = 30 * time.Microsecond
 
 // AwaitClients returns when a stopping node has no clients left. It returns earlier if the node needs the rest of the
-// time of ctx to cut off the remaining clients, and to flush its events and acknowledgements.
-func AwaitClients(ctx context.Context, clients func() int64) {
+// time of ctx to cut off the remaining clients, and to flush its events and acknowledgements. cores is the CPU time
+// that the event loops can use together.
+func AwaitClients(ctx context.Context, cores float64, clients func() int64) {
 	deadline, limited := ctx.Deadline()
 	flushTime := time.Until(deadline) / 6
 	tick := time.NewTicker(20 * time.Millisecond)
 	defer tick.Stop()
 	for left := clients(); left > 0; left = clients() {
-		cutOffTime := time.Duration(left) * closeCost / time.Duration(runtime.GOMAXPROCS(0))
+		cutOffTime := time.Duration(float64(left) * float64(closeCost) / cores)
 		if limited && time.Until(deadline) <= cutOffTime+flushTime {
 			return
 		}

@@ -152,10 +152,11 @@ func (p *Pool) Backlog() (messages int64) {
 	return messages
 }
 
-// Drain asks all clients to leave, spread over window, and waits for as long as the stop can afford.
-func (p *Pool) Drain(ctx context.Context, window time.Duration) {
+// Drain asks all clients to leave, spread over window, and waits for as long as the stop can afford. cores is the
+// CPU time that the process may use. GOMAXPROCS does not tell that, because the node raises it above the number of loops.
+func (p *Pool) Drain(ctx context.Context, window time.Duration, cores float64) {
 	p.doAll(ctx, func(t *session.Table) { t.Drain(window) })
-	drain.AwaitClients(ctx, p.Shared.Counts.Open.Load)
+	drain.AwaitClients(ctx, min(cores, float64(p.Size)), p.Shared.Counts.Open.Load)
 }
 
 // doAll runs f on all loops at the same time, because each may be in a long turn. It waits until ctx is done at most.
