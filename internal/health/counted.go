@@ -42,18 +42,20 @@ func tallies(s *pushdapi.Stats) map[row]tally {
 
 // publishes counts a message that the store has not taken only as a failure, although the node had accepted it.
 func publishes(s *pushdapi.Stats, accepted uint64, dropped map[string]uint64, include func(pushdapi.TrafficRow) bool) tally {
-	failed, notStored := map[failure]uint64{}, failure{reason: push.DropStore.String()}
+	failed, store := map[failure]uint64{}, push.DropStore.String()
+	var refused uint64 // because of the store
 	for _, r := range s.APIRefusals {
-		switch {
-		case !include(r):
-		case r.Code == notStored.reason:
-			failed[notStored] += r.Total + r.Extra
-		default:
-			failed[failure{r.Code, r.Name}] = r.Total + r.Extra
+		if !include(r) {
+			continue
+		}
+		failed[failure{r.Code, r.Name}] = r.Total + r.Extra
+		if r.Code == store {
+			refused += r.Total + r.Extra
 		}
 	}
-	failed[notStored] = max(failed[notStored], dropped[notStored.reason]) // a stream, or a list of users, has more drops than refusals
-	return tally{accepted - min(accepted, failed[notStored]), failed}
+	notStored := max(refused, dropped[store]) // a stream, or a list of users, has more drops than refusals
+	failed[failure{reason: store}] += notStored - refused
+	return tally{accepted - min(accepted, notStored), failed}
 }
 
 func deliveries(delivered uint64, dropped map[string]uint64) tally {

@@ -44,4 +44,8 @@ func TestPublishesThatTheStoreRefusesAreNoSuccess(t *testing.T) {
 	if got := countedOutcomes(now, before)[1]; got.Request != pushdapi.RequestPublish || got.Succeeded != 10 || got.Refused != 90 || got.Total != 150 {
 		t.Errorf("%+v", got)
 	}
+	now.APIRefusals[0].Total = 90
+	if got := countedOutcomes(now, before)[1]; got.Refused != 90 || got.Reason != "store" || got.Source != "web" {
+		t.Errorf("all failures are refusals of one token: %+v", got)
+	}
 }
