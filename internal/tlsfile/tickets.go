@@ -27,7 +27,8 @@ type Tickets struct {
 
 	mu     sync.Mutex
 	stamp  string    // of the file when it was last tried
-	retry  time.Time // when to read a refused file again; zero if it was accepted
+	retry  time.Time // when to read a refused file again
+	bad    error     // why the file was refused
 	secret [sha256.Size]byte
 }
 
@@ -67,16 +68,29 @@ func (t *Tickets) read() error {
 func (t *Tickets) Current(now time.Time) TicketKeys {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.reload(now)
+	return TicketKeys{t.secret, now.Unix() / int64(ticketPeriod/time.Second)}
+}
+
+// Failing returns why the file's present content is not in use, or nil. t may be nil.
+func (t *Tickets) Failing(now time.Time) error {
+	if t == nil {
+		return nil
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.reload(now)
+	return t.bad
+}
+
+func (t *Tickets) reload(now time.Time) {
 	at := stamp(t.path)
-	if changed := at != t.stamp; changed || !t.retry.IsZero() && now.After(t.retry) {
-		t.stamp, t.retry = at, time.Time{}
-		if err := t.read(); err != nil {
-			if t.retry = now.Add(retryEvery); changed {
-				t.log.Error("cannot load the new session ticket secret; keeping the old secret", "err", err)
-			}
+	if changed := at != t.stamp; changed || t.bad != nil && now.After(t.retry) {
+		t.stamp, t.retry = at, now.Add(retryEvery)
+		if t.bad = t.read(); t.bad != nil && changed {
+			t.log.Error("cannot load the new session ticket secret; keeping the old secret", "err", t.bad)
 		}
 	}
-	return TicketKeys{t.secret, now.Unix() / int64(ticketPeriod/time.Second)}
 }
 
 // Keys are the one for new tickets, and those of servers whose clock is in the

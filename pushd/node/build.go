@@ -6,6 +6,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/tlsfile"
 	"github.com/pushfleet/pushfleet/pushd/api"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
 	"github.com/pushfleet/pushfleet/pushd/broker"
@@ -134,11 +135,17 @@ func (n *Node) buildGateway() error {
 		n.shared.Access.Verifier = n.grants.Verifier(auth.Nobody{})
 	}
 	n.tickets = tickets.New(func() []byte { return n.member.DeriveKey("session tickets") })
-	if n.listeners.HasTLS() {
-		c := tlsconn.ServerConfig{Knobs: n.knobs.tls, TicketKeys: n.tickets.Keys, Log: n.log}
-		n.shared.TLS, err = credentials.NewClientServer(c, n.cfg.TLS.TicketSecret, n.items)
+	if !n.listeners.HasTLS() {
+		return nil
 	}
-	return err
+	if file := n.cfg.TLS.TicketSecret; file != "" {
+		if n.ticketFile, err = tlsfile.OpenTickets(file, n.log); err != nil {
+			return err
+		}
+	}
+	c := tlsconn.ServerConfig{Knobs: n.knobs.tls, TicketKeys: n.tickets.Keys, Log: n.log}
+	n.shared.TLS = credentials.NewClientServer(c, n.ticketFile, n.items)
+	return nil
 }
 
 // buildRouter creates the routing table, and the webhooks to which it reports presence.

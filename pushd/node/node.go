@@ -12,6 +12,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/internal/daemon"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/tlsfile"
 	"github.com/pushfleet/pushfleet/pushd/api"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
 	"github.com/pushfleet/pushfleet/pushd/api/admin"
@@ -80,12 +81,13 @@ type Node struct {
 	tuner     *tune.Tuner
 
 	// Clients.
-	listeners *listeners.Set
-	loops     *loops.Pool
-	shared    *conn.Shared
-	tokens    *auth.JWT // nil if the node accepts none
-	tickets   *tickets.Ring
-	pusher    pusherParts
+	listeners  *listeners.Set
+	loops      *loops.Pool
+	shared     *conn.Shared
+	tokens     *auth.JWT // nil if the node accepts none
+	tickets    *tickets.Ring
+	ticketFile *tlsfile.Tickets // nil without --tls-ticket-secret-file
+	pusher     pusherParts
 
 	// Back ends and operators.
 	publish  *broker.Broker

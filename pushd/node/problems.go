@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/daemon"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -21,7 +22,7 @@ func (n *Node) problems() (all []pushdapi.Problem) {
 		credentials.NameProblem(n.shared.TLS, n.items.Domains.Get()),
 		n.converge.Problem(),
 		n.eraser.Problem(),
-		n.items.FileProblem(),
+		n.items.FileProblem(n.ticketFile.Failing(time.Now())),
 		n.pusher.problem(),
 		tune.BudgetProblem(n.knobs.registry, n.cfg.MemoryLimit),
 	} {

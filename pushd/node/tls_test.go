@@ -20,6 +20,7 @@ import (
 	"github.com/gobwas/ws"
 	"github.com/gobwas/ws/wsutil"
 
+	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
@@ -370,6 +371,14 @@ func TestTLSTicketsOfAFleet(t *testing.T) {
 		f(b, true)
 		f(c, false)
 		f(own, false)
+	}
+	for _, text := range []string{"short", strings.Repeat("x", 32)} {
+		if err := os.WriteFile(other, []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		c.Eventually("the node reports only an invalid secret", func(s *pushdapi.Stats) bool {
+			return health.Has(s, pushdapi.ProblemFileRefused) == (text == "short")
+		})
 	}
 }
 

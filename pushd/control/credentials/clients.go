@@ -18,19 +18,15 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
 )
 
-// NewClientServer returns the TLS server for clients. The ticket secret in secretFile, if there is one, takes the place
+// NewClientServer returns the TLS server for clients. The operator's ticket secret, unless it is nil, takes the place
 // of c.TicketKeys.
-func NewClientServer(c tlsconn.ServerConfig, secretFile string, items *distributed.Items) (*tlsconn.Server, error) {
-	if secretFile != "" {
-		derived, err := tlsfile.OpenTickets(secretFile, c.Log)
-		if err != nil {
-			return nil, err
-		}
-		c.TicketKeys = func(now time.Time) [][32]byte { return derived.Current(now).Keys() }
+func NewClientServer(c tlsconn.ServerConfig, secret *tlsfile.Tickets, items *distributed.Items) *tlsconn.Server {
+	if secret != nil {
+		c.TicketKeys = func(now time.Time) [][32]byte { return secret.Current(now).Keys() }
 	}
 	c.Refresh = items.ReloadTLS
 	c.Failing = func() error { return cmp.Or(slices.Concat(items.ClientCA.Failing(), items.Certificates.Failing())...) }
-	return tlsconn.NewServer(c), nil
+	return tlsconn.NewServer(c)
 }
 
 // NameProblem returns nil unless clients are locked out by a certificate for other names. A fleet with domains

@@ -3,6 +3,7 @@
 package distributed
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -194,10 +195,10 @@ func (i *Items) Missing() (names []string) {
 	return names
 }
 
-// FileProblem returns nil unless a file of an item is refused. It omits certificates and keys, whose released codes
-// come from the node's stats.
-func (i *Items) FileProblem() *pushdapi.Problem {
-	err := i.Refused(configitem.Certificates, configitem.ClientCA, configitem.TokenKeys, configitem.TokenSecret)
+// FileProblem returns nil unless a file of an item is refused, or another file with the error other. It omits
+// certificates and keys, whose released codes come from the node's stats.
+func (i *Items) FileProblem(other error) *pushdapi.Problem {
+	err := cmp.Or(i.Refused(configitem.Certificates, configitem.ClientCA, configitem.TokenKeys, configitem.TokenSecret), other)
 	if err == nil {
 		return nil
 	}
