@@ -9,7 +9,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
-	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
 	"github.com/pushfleet/pushfleet/pushd/cluster/link"
@@ -211,7 +210,7 @@ func (g *gateway) Stop() {
 		g.connections[0].end()
 		g.w.closeSocket(g.connections[0])
 	}
-	g.table.CloseAll(push.CloseDrain)
+	g.table.CutOff()
 	g.w.retired = append(g.w.retired, g)
 }
 

@@ -5,7 +5,7 @@ import (
 	"time"
 )
 
-// closeCost is twice the measured CPU time to cut off one connection, most of which is in the kernel.
+// closeCost is the CPU time to cut off one connection on a slow machine. Four fifths of it are in the kernel.
 const closeCost = 30 * time.Microsecond
 
 // AwaitClients returns when a stopping node has no clients left. It returns earlier if the node needs the rest of the

@@ -170,7 +170,7 @@ func (p *Pool) doAll(ctx context.Context, f func(*session.Table)) {
 
 // Stop cuts off the remaining connections, and tells the loops to end.
 func (p *Pool) Stop() {
-	p.doAll(context.Background(), func(t *session.Table) { t.CloseAll(push.CloseDrain) })
+	p.doAll(context.Background(), (*session.Table).CutOff)
 	for _, l := range p.All {
 		l.Stop()
 	}

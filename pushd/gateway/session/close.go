@@ -52,28 +52,31 @@ func (t *Table) awaitNextRequest(slot uint32, c *conn.Conn, timeout time.Duratio
 // closed connections.
 func (t *Table) release(slot uint32, c *conn.Conn) {
 	if c.Is(conn.FlagListenerCheck) {
-		t.out.TakeEnding(slot)
-		t.releaseBuffers(slot)
-		t.conns.Release(slot)
+		t.free(slot, c)
 		return
 	}
-	why := c.Why
 	t.heartbeat.Ended(slot, c)
 	closed := t.epitaph(slot, c, t.out.TakeEnding(slot))
 	if !c.Is(conn.FlagCheckUser) { // the test logins would displace the real clients
 		t.node.Meters.Closed.Add(closed)
 	}
 	t.conns.CountClose(c, &closed)
+	t.instruments.History.Closing(closed.User)
+	t.free(slot, c)
+	t.instruments.History.Closed(&closed)
+}
+
+// free ends a session and closes its socket, without a record in this process.
+func (t *Table) free(slot uint32, c *conn.Conn) {
 	if c.Is(conn.FlagTraced) {
-		t.instruments.Trace.Event(slot, c, pushdapi.TraceEvent{Event: "close", Note: why.String()})
+		t.instruments.Trace.Event(slot, c, pushdapi.TraceEvent{Event: "close", Note: c.Why.String()})
 	}
 	t.members.Leave(slot, c)
 	if c.Is(conn.FlagsTee) {
-		t.instruments.Tee.Ended(slot, c, why)
+		t.instruments.Tee.Ended(slot, c, c.Why)
 	}
-	t.instruments.History.Closing(closed.User)
 	t.conns.Queues.Discard(&c.Queue, slot, push.DropClosed)
-	t.instruments.History.Closed(&closed)
+	t.out.TakeEnding(slot)
 	t.releaseBuffers(slot)
 	t.conns.Release(slot)
 }
@@ -128,11 +131,16 @@ func (t *Table) stepDrain() {
 }
 
 // CloseAll ends every connection at once. Call it on the loop.
-func (t *Table) CloseAll(why push.CloseReason) {
+func (t *Table) CloseAll(why push.CloseReason) { t.closeAll(why, t.release) }
+
+// CutOff is CloseAll for a process that is about to exit. It saves the time for records that nobody could read.
+func (t *Table) CutOff() { t.closeAll(push.CloseDrain, t.free) }
+
+func (t *Table) closeAll(why push.CloseReason, release func(slot uint32, c *conn.Conn)) {
 	for slot := uint32(1); slot < t.conns.High(); slot++ {
 		if c := t.conns.Conn(slot); c.State() != conn.StateFree {
 			t.out.End(slot, output.Abort, why, "")
-			t.release(slot, c)
+			release(slot, c)
 		}
 	}
 	t.delivery.Stop()

@@ -112,7 +112,7 @@ func StartOn(t testing.TB, c reactor.Config, proxied bool, tweak func(*conn.Shar
 	release()
 	r := &Rig{Parts: table.Parts(), T: t, Knobs: reg, Node: s, Loop: loop, Table: table, Addr: l.Addr.String()}
 	t.Cleanup(func() {
-		r.Do(func() { table.CloseAll(push.CloseDrain) })
+		r.Do(table.CutOff)
 		loop.Stop()
 		<-done
 		if b := s.Messages.Bytes(); b != 0 && s.Router.Counts().RingBytes == 0 {
