@@ -169,13 +169,16 @@ func (u *plan) compare(ctx context.Context) error {
 // latencyWindow is the longest time that a node's latency covers.
 const latencyWindow = 20 * time.Second
 
-// untilLatencySettles returns the time until no node that looks slower has its start in its latency. That happens after
-// a short --soak, because the start delays the few messages that the node has had.
+// untilLatencySettles returns the time until the latencies no longer cover the start of any node, or 0 if no node looks
+// slower. A restart also delays some messages on the other nodes, to which its clients move.
 func untilLatencySettles(were, are []*pushdapi.Stats) (wait time.Duration) {
+	anySlower := false
 	for i, is := range are {
-		if slower(were[i], is) {
-			wait = max(wait, latencyWindow-time.Duration(is.UptimeSeconds)*time.Second)
-		}
+		anySlower = anySlower || slower(were[i], is)
+		wait = max(wait, latencyWindow-time.Duration(is.UptimeSeconds)*time.Second)
+	}
+	if !anySlower {
+		return 0
 	}
 	return wait
 }

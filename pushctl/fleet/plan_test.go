@@ -20,3 +20,12 @@ func TestLatencyOfAStartIsNoVerdict(t *testing.T) {
 	f(0.129, 20, 0)
 	f(0.030, 7.5, 0)
 }
+
+func TestLatencyDuringTheRestartOfAnotherNodeIsNoVerdict(t *testing.T) {
+	usual := &pushdapi.Stats{Latency: pushdapi.Quantiles{P99: 0.006}}
+	first := &pushdapi.Stats{Latency: pushdapi.Quantiles{P99: 3.1}, UptimeSeconds: 85}
+	last := &pushdapi.Stats{Latency: usual.Latency, UptimeSeconds: 4}
+	if got := untilLatencySettles([]*pushdapi.Stats{usual, usual}, []*pushdapi.Stats{first, last}); got != 16*time.Second {
+		t.Errorf("waits %s, want 16s", got)
+	}
+}
