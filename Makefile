@@ -138,7 +138,7 @@ record-drills: ## record incidents on real nodes for the tests of internal/impac
 simulate: ## check delivery under random faults on a simulated network, with 1,000 nodes and with SEEDS (100000) seeds
 	$(GO) test -trimpath -count=1 -timeout 0 -run 'TestLargeFleet|TestSimulation' -v ./pushd/cluster/routing ./pushd/gateway/dispatch -sim.nodes 1000
 	$(GO) test -trimpath -tags fewpartitions -c -o bin/simulator ./pushd/cluster/routing
-	share=$$(( $(or $(SEEDS),100000) / $$(nproc) )); seq 0 $$share $$(( share * $$(nproc) - 1 )) | GOGC=300 xargs -P 0 -I FIRST \
+	share=$$(( $(or $(SEEDS),100000) / $$(nproc) )); seq 0 $$share $$(( share * $$(nproc) - 1 )) | GOGC=300 GOMEMLIMIT=512MiB xargs -P 0 -I FIRST \
 		bin/simulator -test.cpu 1 -test.v -test.run 'TestSimulatedSeeds|TestSimulatedClients$$|TestShortageOfCPU' -sim.first FIRST -sim.seeds $$share -sim.clientseeds $$share
 	$(GO) test -trimpath -count=1 -timeout 0 -run TestSimulatedStores -v ./keeper/nodes -sim.seeds $(or $(SEEDS),100000)
 	$(GO) test -trimpath -count=1 -timeout 0 -run TestEarlyStopping -v ./pushctl/experiment/verdict -runs 10000
