@@ -68,7 +68,8 @@ func (c *clientCheck) checkLoss(number int, name Name) {
 }
 
 // resuming reports whether a message was sent during a resume that then failed. A client gets no new messages of a
-// name until its resume has ended, so the gap of the resume covers them.
+// name until its resume has ended, so the gap of the resume covers them. A resume also fails if a failed node had
+// accepted an earlier message to the name.
 func (c *clientCheck) resuming(m *Message, name Name) bool {
 	for i := c.firstAt(m.Sent); i < len(c.events); i++ {
 		gap := &c.events[i]
@@ -82,7 +83,7 @@ func (c *clientCheck) resuming(m *Message, name Name) bool {
 			to, ok := c.nameOf(e.Message)
 			return ok && to == name && !c.Messages[e.Message].Stored
 		})
-		return !live && c.resumeAtRisk(gap)
+		return !live && (c.resumeAtRisk(gap) || c.Connections[gap.connection].Resumed && c.messageAtRisk(gap))
 	}
 	return false
 }
