@@ -200,9 +200,16 @@ func (p *peer) dial(n int) {
 	}
 }
 
+// keep closes a socket at the end of the test, unless the test has taken it from p.ends. A second close could hit
+// a file of another test.
 func (p *peer) keep(fd int) {
 	p.ends = append(p.ends, fd)
-	p.t.Cleanup(func() { unix.Close(fd) })
+	p.t.Cleanup(func() {
+		if i := slices.Index(p.ends, fd); i >= 0 {
+			p.ends = slices.Delete(p.ends, i, i+1)
+			unix.Close(fd)
+		}
+	})
 }
 
 // read takes n bytes from every connection.
