@@ -60,8 +60,13 @@ func (f *sharded) confirmed() (s *keeperapi.PlacementStatus) {
 
 func (f *sharded) change(c keeperapi.PlacementChange) (revision uint64) {
 	f.t.Helper()
-	c.Revision = f.confirmed().Revision
-	if err := f.keepers.Client().ChangePlacement(f.t.Context(), c); err != nil {
+	var err error
+	waitFor(f.t, "the nodes keep their sessions until the change", func() bool {
+		c.Revision = f.confirmed().Revision
+		err = f.keepers.Client().ChangePlacement(f.t.Context(), c)
+		return err == nil || !strings.Contains(err.Error(), "has not confirmed the placement")
+	})
+	if err != nil {
 		f.t.Fatal(err)
 	}
 	return f.confirmed().Revision
