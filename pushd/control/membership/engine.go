@@ -33,7 +33,7 @@ const (
 	engineRetry  = 5 * time.Second // after it could not open
 	engineCheck  = time.Second     // between checks of the node's membership
 	secretMax    = 5 * time.Second // that a node with an inbox waits for the keepers
-	closeTimeout = 5 * time.Second // of connections, and of streams to disk
+	closeTimeout = 5 * time.Second // for the connections, and again for writing the streams to disk
 )
 
 // portRaces is how often a node chooses its ports again because another node of the machine was faster.
@@ -398,16 +398,23 @@ func (m *Member) closeEngine() {
 	if e == nil {
 		return
 	}
+	m.endUsers()
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+	defer cancel()
+	if err := e.Close(ctx); err != nil {
+		m.c.Log.Error("the embedded NATS server did not shut down cleanly", "err", err)
+	}
+	m.damageCount = e.DamageCount()
+}
+
+// endUsers has a deadline of its own, because a link to a node that has just gone can use all of it.
+func (m *Member) endUsers() {
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	for _, end := range slices.Backward(m.ends) {
 		end(ctx)
 	}
-	if err := e.Close(ctx); err != nil {
-		m.c.Log.Error("the embedded NATS server did not shut down cleanly", "err", err)
-	}
 	m.ends = nil
-	m.damageCount = e.DamageCount()
 }
 
 // reachable returns the peers that have the same kind of engine open.
