@@ -45,6 +45,7 @@ func BenchmarkPusher(b *testing.B) {
 	}
 	b.Run("baseline", func(b *testing.B) {
 		cmd := exec.CommandContext(b.Context(), "node", "--expose-gc", "pusher_baseline.mjs")
+		cmd.Stderr = b.Output()
 		out, _ := cmd.StdoutPipe()
 		if err := cmd.Start(); err != nil {
 			b.Fatal(err)
@@ -52,7 +53,7 @@ func BenchmarkPusher(b *testing.B) {
 		b.Cleanup(func() { _ = cmd.Wait() })
 		var address string
 		if _, err := fmt.Fscan(out, &address); err != nil {
-			b.Fatal(err)
+			b.Fatalf("the baseline did not start; scripts/test-deps.sh installs its ws package: %v", err)
 		}
 		(&pusherTarget{pid: cmd.Process.Pid, clients: address, api: address}).measure(b)
 	})
