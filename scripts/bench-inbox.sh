@@ -12,7 +12,7 @@ cd "$test"
 for _ in 1 2 3; do
 	./inbox -test.run '^$' -test.bench Store -test.benchtime "${n}x" | grep ^Benchmark
 done
-for what in Memory Scale AckTimeout; do # apart: what one leaves on the heap would count for the other
+for what in Memory Scale LimitedStorm AckTimeout; do # apart: what one leaves on the heap would count for the other
 	./inbox -test.run '^$' -test.bench $what -test.benchtime 1x | grep ^Benchmark
 done
 ./inbox -test.run '^$' -test.bench 'Ack$' -test.benchtime 20000x | grep ^Benchmark

@@ -51,7 +51,7 @@ func measure(b *testing.B, work func()) {
 	b.ReportMetric(float64(peak-before)/1e6, "heap-MB")
 }
 
-// settledHeap returns the live heap without the blocks that the NATS server has loaded.
+// settledHeap returns the live heap without the blocks that the NATS server has released.
 func settledHeap() uint64 {
 	for range 3 {
 		runtime.GC()
@@ -60,8 +60,7 @@ func settledHeap() uint64 {
 }
 
 // BenchmarkScale has 4,000 clients read 5 messages each, and surveys one page. The store has 5 messages per user,
-// in 5 rounds over all users, so each client's messages are spread over the whole store. In "limited", 400
-// clients read, and the memory limit lets the heap grow by 512 MiB.
+// in 5 rounds over all users, so each client's messages are spread over the whole store.
 func BenchmarkScale(b *testing.B) {
 	for _, stored := range []int{50_000, 500_000, 5_000_000} {
 		b.Run(fmt.Sprint(stored), func(b *testing.B) {
@@ -70,10 +69,6 @@ func BenchmarkScale(b *testing.B) {
 			x.fillDirectly(b, stored, stored/5)
 			b.Run("storm", func(b *testing.B) { measure(b, func() { x.storm(b, stormClients, 1) }) })
 			b.Run("scattered", func(b *testing.B) { measure(b, func() { x.storm(b, stormClients, stored/5/stormClients) }) })
-			b.Run("limited", func(b *testing.B) {
-				defer debug.SetMemoryLimit(debug.SetMemoryLimit(int64(settledHeap()) + 512<<20))
-				measure(b, func() { x.storm(b, limitedClients, stored/5/limitedClients) })
-			})
 			b.Run("survey", func(b *testing.B) {
 				measure(b, func() {
 					if _, err := x.Maintenance.Survey(b.Context(), maintenance.SurveyPosition{}, pushdapi.InboxRowsMax/2); err != nil {
@@ -86,6 +81,16 @@ func BenchmarkScale(b *testing.B) {
 			b.Run("restarted", func(b *testing.B) { measure(b, func() { x.storm(b, stormClients, 1) }) })
 		})
 	}
+}
+
+// BenchmarkLimitedStorm has 400 clients read from the largest store of BenchmarkScale, under a memory limit that lets
+// the heap grow by 512 MiB. It needs a store of its own, because the blocks of an earlier storm can stay loaded.
+func BenchmarkLimitedStorm(b *testing.B) {
+	const stored, clients = 5_000_000, 400
+	x := openBench(b, b.TempDir())
+	x.fillDirectly(b, stored, stored/5)
+	defer debug.SetMemoryLimit(debug.SetMemoryLimit(int64(settledHeap()) + 512<<20))
+	measure(b, func() { x.storm(b, clients, stored/5/clients) })
 }
 
 // fillDirectly is like fill, but much faster, because no node reads the messages meanwhile.
@@ -113,10 +118,7 @@ func (x *bench) fillDirectly(b *testing.B, n, users int) {
 	until(x.Ready)
 }
 
-const (
-	stormClients   = 4000
-	limitedClients = 400
-)
+const stormClients = 4000
 
 // storm reads the messages of every step-th user, in random order. Like a client, it repeats a read that fails.
 func (x *bench) storm(b *testing.B, clients, step int) {
