@@ -7,7 +7,7 @@ import org.json.JSONObject;
 public abstract class PushClient {
     /** Fetches a token from your back end, before each connection. */
     protected abstract String token() throws IOException;
-    /** Handles a message. If this throws, the message arrives again. */
+    /** Handles a message. If this throws, the message arrives again, and later messages wait. */
     protected abstract void handleMessage(JSONObject message) throws Exception;
     /** Reloads your state, because messages may be missing. */
     protected abstract void handleGap() throws Exception;

@@ -3,7 +3,7 @@
 /**
  * @typedef {object} App
  * @property {() => Promise<string>} token fetches a token from your back end, before each connection
- * @property {(message: any) => void} handleMessage if this throws, the message arrives again
+ * @property {(message: any) => void} handleMessage if this throws, the message arrives again, and later messages wait
  * @property {() => void} handleGap reloads your state, because messages may be missing
  * @property {(reason: string) => void} offline reports why there is no connection; the client tries again
  * @property {string} position the ID of the last handled event, or ""; save it to resume after a restart
