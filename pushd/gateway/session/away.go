@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
-	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 )
 
@@ -13,21 +12,19 @@ import (
 // try again.
 type away struct {
 	cursor uint32 // the next slot to look at; 0: a round is over
-	since  uint32 // ms clock: when somebody was told last
-	notice time.Duration
+	until  uint64 // the tick of the last goodbye to a client that has been asked
 }
 
 // awaySlots is the number of slots looked at in one call.
 const awaySlots = 1 << 14
 
 // SendAway asks up to n clients to connect elsewhere, and says goodbye to them after
-// notice. It returns how many it asked. Call it on the loop, again and again: who is
-// asked in one round may still be there, so that the next one begins when they have
-// left.
+// notice. It returns how many it asked. Call it repeatedly on the loop. A round over the
+// connections begins after the last goodbye of the previous one, so no client is asked twice.
 func (t *Table) SendAway(n int, notice time.Duration) (asked int) {
-	a, now := &t.away, reactor.MS(t.loop.Now())
+	a := &t.away
 	if a.cursor == 0 {
-		if a.since != 0 && time.Duration(now-a.since)*time.Millisecond <= a.notice+t.loop.TickEvery()*2 {
+		if !t.conns.Passed(a.until) {
 			return 0
 		}
 		a.cursor = 1
@@ -41,7 +38,7 @@ func (t *Table) SendAway(n int, notice time.Duration) (asked int) {
 		a.cursor++
 		if c := t.conns.Conn(slot); c.State() == conn.StateOpen {
 			t.sayDrain(slot, c, notice)
-			a.since, a.notice = max(1, now), notice
+			a.until = max(a.until, t.conns.DueAt(notice))
 			asked++
 		}
 	}

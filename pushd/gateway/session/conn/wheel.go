@@ -37,9 +37,8 @@ const (
 	DueReplay  // continue a replay after an upgrade
 )
 
-// add makes the entry come due after so many ticks, at least one.
+// add makes the entry come due after so many ticks, which must be at least one.
 func (w *wheel) add(e Entry, ticks uint64) {
-	ticks = max(1, ticks)
 	e.round = uint8(min(255, (ticks-1)/wheelSize))
 	i := (w.at + ticks) % wheelSize
 	w.slots[i] = append(w.slots[i], e)
@@ -74,8 +73,19 @@ func (w *wheel) all(yield func(e Entry, ticks uint64) bool) {
 
 // Due adds a deadline for a connection.
 func (r *Records) Due(slot uint32, kind uint8, after time.Duration) {
+	r.wheel.add(Entry{Slot: slot, Gen: r.conns[slot].gen, Kind: kind}, r.ticksIn(after))
+}
+
+// DueAt returns the tick that handles a deadline if Due adds it now. A stalled loop misses ticks, so the time of that
+// tick is not known.
+func (r *Records) DueAt(after time.Duration) uint64 { return r.wheel.at + r.ticksIn(after) }
+
+// Passed reports whether the deadlines of a tick have been handled.
+func (r *Records) Passed(tick uint64) bool { return r.wheel.at >= tick }
+
+func (r *Records) ticksIn(d time.Duration) uint64 {
 	every := r.Loop.TickEvery()
-	r.wheel.add(Entry{Slot: slot, Gen: r.conns[slot].gen, Kind: kind}, uint64((after+every-1)/every))
+	return max(1, uint64((d+every-1)/every))
 }
 
 // Tick advances the deadlines by one tick, and calls f for each one that is due.
