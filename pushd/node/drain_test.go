@@ -114,12 +114,20 @@ func ignoreDone(ctx context.Context, err error) error {
 	return err
 }
 
+func checkPace(t *testing.T, d pushdapi.Drain) {
+	t.Helper()
+	if most := 1 + d.Rate*d.Seconds; float64(d.Asked) > most {
+		t.Fatalf("%d clients were sent away in %.1f s, at most %.0f should be", d.Asked, d.Seconds, most)
+	}
+}
+
 // A node sends its clients away at a pace, while messages go on: nothing that is stored is
 // lost, who is not asked stays after an end, and a second drain changes nothing.
 func TestDrainUnderTraffic(t *testing.T) {
 	t.Parallel()
 	size := crowdSize(t)
-	rate := max(20, float64(size)/40)
+	// The first drain would take an hour, so it is still running when the test ends it, however slow the machine is.
+	slow, fast := float64(size)/time.Hour.Seconds(), max(40, float64(size)/20)
 	keepers := testkeeper.Start(t, 1, nil)
 	start := func(name string, inbox int) *testnode.Node {
 		return testnode.Start(t, func(c *testnode.Config) {
@@ -177,7 +185,7 @@ func TestDrainUnderTraffic(t *testing.T) {
 		}
 	}()
 
-	first, err := a.API.Drain(t.Context(), pushdapi.DrainOrder{Rate: rate})
+	first, err := a.API.Drain(t.Context(), pushdapi.DrainOrder{Rate: slow})
 	if err != nil || first.State != pushdapi.DrainAll || first.Of != int64(size) || first.Again {
 		t.Fatalf("drain: %+v, %v", first, err)
 	}
@@ -192,12 +200,10 @@ func TestDrainUnderTraffic(t *testing.T) {
 	})
 	waitFor(t, "some have left", func() bool { return b.Stats().Connections.Total > 0 })
 	second, err := a.API.Drain(t.Context(), pushdapi.DrainOrder{Rate: 1e6})
-	if err != nil || !second.Again || second.Rate != rate || second.Of != first.Of {
+	if err != nil || !second.Again || second.Rate != slow || second.Of != first.Of {
 		t.Errorf("second drain: %+v, %v", second, err)
 	}
-	if most := 1 + rate*(second.Seconds+1); float64(second.Asked) > most {
-		t.Errorf("%d clients were sent away in %.1f s, at most %.0f should be", second.Asked, second.Seconds, most)
-	}
+	checkPace(t, second)
 
 	if was, err := a.API.Undrain(t.Context()); err != nil || was.State != pushdapi.DrainAll || was.Done() {
 		t.Errorf("undrain: %+v, %v", was, err)
@@ -215,11 +221,12 @@ func TestDrainUnderTraffic(t *testing.T) {
 		t.Errorf("after the end of the drain: ready %v, %d connections", a.Ready(), a.Stats().Connections.Total)
 	}
 
-	if _, err := a.API.Drain(t.Context(), pushdapi.DrainOrder{Rate: 2 * rate}); err != nil {
+	if _, err := a.API.Drain(t.Context(), pushdapi.DrainOrder{Rate: fast}); err != nil {
 		t.Fatal(err)
 	}
 	waitFor(t, "all have left", func() bool {
 		d, err := a.API.Draining(t.Context())
+		checkPace(t, d)
 		return err == nil && d.Done() && b.Stats().Connections.Total == int64(size)
 	})
 	close(stop)
