@@ -19,7 +19,7 @@ func TestDeclarationsAreRead(t *testing.T) {
 	}
 	sent := set[0]
 	sent.offset = 0
-	if want := (Counter[totals]{Name: "sent", Record: "out", Metric: "sent_total", Unit: "B", Help: "Bytes sent.", Added: true}); sent != want {
+	if want := (Counter[totals]{Name: "sent", Record: "out", Metric: "sent_total", Unit: "B", Help: "Bytes sent.", Added: 5}); sent != want {
 		t.Errorf("got %+v, want %+v", sent, want)
 	}
 	got := map[string]uint64{}

@@ -15,6 +15,7 @@ const (
 	V020          = "1cec2dc"  // release 0.2.0
 	V030          = "4e5daec9" // release 0.3.0
 	V040          = "7759d291" // release 0.4.0
+	V050          = "7085f0d5" // release 0.5.0
 )
 
 // All returns the commits of the releases, oldest first.

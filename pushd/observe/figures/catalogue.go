@@ -40,7 +40,7 @@ func released(name string) Figure {
 }
 
 func addedTotals() []Figure {
-	return slices.DeleteFunc(totals(), func(f Figure) bool { return !f.added })
+	return slices.DeleteFunc(totals(), func(f Figure) bool { return f.added == 0 })
 }
 
 func conns() []Figure {

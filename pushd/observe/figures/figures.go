@@ -33,9 +33,9 @@ type Figure struct {
 	// ofLoops have no right number while a loop is silent: a counter that goes
 	// back and forth would show as traffic that never was.
 	ofLoops bool
-	// added figures are newer than release 0.4.0. Records have them last, because their fields are the
-	// columns of pushctl rec export.
-	added bool
+	// added is 6 for a figure that is new in release 0.6, and 0 up to release 0.4. Records are ordered
+	// by it, because their fields are the columns of pushctl rec export.
+	added int
 }
 
 // stored is v as records hold it.

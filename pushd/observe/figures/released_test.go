@@ -6,6 +6,7 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/counter"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/record"
 )
@@ -18,6 +19,19 @@ func TestEveryCounterIsInTheCatalogue(t *testing.T) {
 		if len(same) != 1 {
 			t.Errorf("the catalogue has the counter %s %s %d times", counter.Name, counter.Metric, len(same))
 		}
+	}
+}
+
+func TestNewCountersFollowThoseOfEarlierReleases(t *testing.T) {
+	type declared struct {
+		C uint64 `json:"c" record:"c" added:"6" help:"C."`
+		B uint64 `json:"b" record:"b" added:"5" help:"B."`
+		A uint64 `json:"a" record:"a" help:"A."`
+	}
+	catalogue := counters(counter.Of[declared](), nil)
+	sortByRelease(catalogue)
+	if got := catalogue[0].Name + catalogue[1].Name + catalogue[2].Name; got != "abc" {
+		t.Errorf("the order is %s, want abc", got)
 	}
 }
 

@@ -93,10 +93,13 @@ func New(c Config) *Taker {
 			at++
 		}
 	}
-	added := slices.DeleteFunc(slices.Clone(t.catalogue), func(f Figure) bool { return !f.added })
-	t.catalogue = slices.DeleteFunc(t.catalogue, func(f Figure) bool { return f.added })
-	t.catalogue = append(t.catalogue, added...)
+	sortByRelease(t.catalogue)
 	return t
+}
+
+// sortByRelease puts the figures of each release after those of the earlier releases.
+func sortByRelease(catalogue []Figure) {
+	slices.SortStableFunc(catalogue, func(a, b Figure) int { return a.added - b.added })
 }
 
 // Close closes the files of the kernel; who asks afterwards opens them again.
@@ -208,7 +211,7 @@ func (t *Taker) Fields() (all []record.Field) {
 // AddedFields is the number of fields at the end of Fields that release 0.4.0 did not record.
 func (t *Taker) AddedFields() (n int) {
 	for _, f := range t.catalogue {
-		if f.added && !f.Live {
+		if f.added > 0 && !f.Live {
 			n++
 		}
 	}
