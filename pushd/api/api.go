@@ -21,11 +21,13 @@ type Server struct {
 	Dispatch *dispatch.Dispatcher // nil if no node is named to clients
 
 	broker   *broker.Broker
+	buffers  buffers
 	messages sync.Pool  // of *message.Message
 	summing  sync.Mutex // held by sumInbox, to limit its memory
 }
 
 // New returns the API of a broker.
 func New(b *broker.Broker) *Server {
-	return &Server{broker: b, messages: sync.Pool{New: func() any { return new(message.Message) }}}
+	return &Server{broker: b, buffers: buffers{max: max(b.Messages.Max()/8, 4<<20)},
+		messages: sync.Pool{New: func() any { return new(message.Message) }}}
 }

@@ -69,7 +69,7 @@ func (r *rig) batchOf(t testing.TB, users, n int) (run func(), bytes int) {
 		t.Fatal(err)
 	}
 	t.Cleanup(out.Close)
-	s := &stream{p: r.api, out: out, lineMax: 64 << 10, results: newResults(nil, out.Receipt)}
+	s := &stream{p: r.api, out: out, lineMax: 64 << 10, results: newResults(nil, out.Receipt, publishOptions{})}
 	s.results.closed = true // no timer
 	s.buf = make([]byte, len(text)+1)
 	return func() {

@@ -24,8 +24,8 @@ func TestUnreadResultHoldsNoSlot(t *testing.T) {
 				t.Fatal(err)
 			}
 			defer out.Close()
-			s := &stream{p: r.api, in: strings.NewReader(line + "\n"), out: out, results: newResults(ours, out.Receipt), lineMax: 1 << 10, wait: time.Second}
-			s.results.each = true
+			s := &stream{p: r.api, in: strings.NewReader(line + "\n"), out: out, buf: make([]byte, readSize), lineMax: 1 << 10, wait: time.Second}
+			s.results = newResults(newStreamResponse(ours, true), out.Receipt, publishOptions{each: true, live: true})
 			var running sync.WaitGroup
 			running.Go(func() { s.run() })
 			synctest.Wait()

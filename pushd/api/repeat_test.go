@@ -21,7 +21,7 @@ func serveDirect(t testing.TB, h http.Handler) string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := httpconn.New(&http.Server{Handler: h}, func(path string) bool { return path == "/v1/send" })
+	s := httpconn.New(&http.Server{Handler: h}, func(path string) bool { return path == "/v1/send" || path == "/v1/publish" })
 	go s.Serve(l, nil)
 	t.Cleanup(func() { s.Shutdown(context.Background()) })
 	return l.Addr().String()

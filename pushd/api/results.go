@@ -3,24 +3,20 @@ package api
 import (
 	"encoding/json"
 	"fmt"
-	"io"
-	"net"
 	"sync"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/rawsys"
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
 )
 
 const (
-	resultsEvery  = 50 * time.Millisecond
-	errorsMax     = 100              // bad lines reported one by one, if not all are asked for
-	errorsBytes   = 64 << 10         // of such reports that wait; then reading waits
-	resultTimeout = 10 * time.Second // for a publisher that does not read
+	resultsEvery = 50 * time.Millisecond
+	errorsMax    = 100      // bad lines reported one by one, if not all are asked for
+	waitingMax   = 64 << 10 // bytes of results that wait for the timer; then reading waits
 )
 
 // totals are a stream's outcomes so far.
@@ -31,33 +27,28 @@ type totals struct {
 
 // results writes the response of a stream: counts at most every 50 ms, from a timer that runs only while they
 // change, and bad lines at once. A publisher that does not read loses its results and is not delayed, except by
-// resultTimeout if it has requested all bad lines.
+// resultTimeout if it has requested all bad lines or a result for each line.
 type results struct {
-	conn    net.Conn
-	out     io.Writer
-	receipt *receipt.Receipt
-	allBad  bool // static: ?results=refused
-	each    bool // static: ?results=each, answered by line and badLine
+	// Static after the first line.
+	publishOptions
+	receipt    *receipt.Receipt
+	totalsOnly bool // there are no counts before the last line
 
 	writing sync.Mutex // one writer at a time; before mu
-	failed  bool       // guarded by writing: no answer gets through any more
+	out     response   // guarded by writing
 
-	mu     sync.Mutex
-	timer  *time.Timer
-	armed  bool
-	closed bool
-	now    totals // of the lines; counts are in the receipt
-	sent   totals
-	errs   []byte // lines ready to be written
-	bad    uint64
+	mu      sync.Mutex
+	timer   *time.Timer // nil until it is needed
+	armed   bool
+	closed  bool
+	now     totals // of the lines; counts are in the receipt
+	sent    totals
+	waiting []byte // lines ready to be written
+	bad     uint64
 }
 
-func newResults(c net.Conn, r *receipt.Receipt) *results {
-	w := &results{conn: c, receipt: r}
-	_, w.out = rawsys.Sides(c)
-	w.timer = time.AfterFunc(time.Hour, w.fire)
-	w.timer.Stop()
-	return w
+func newResults(out response, r *receipt.Receipt, o publishOptions) *results {
+	return &results{publishOptions: o, out: out, receipt: r}
 }
 
 // add counts a batch's lines and schedules a result.
@@ -65,27 +56,28 @@ func (w *results) add(lines uint64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.now.lines += lines
-	w.arm(resultsEvery)
+	if w.reportsCounts() {
+		w.arm(resultsEvery)
+	}
 }
 
-// badLine reports a line that is not a valid message.
+func (w *results) reportsCounts() bool { return !w.each && !w.totalsOnly }
+
+// badLine reports a line that is not a valid message, without ?results=each.
 func (w *results) badLine(line uint64, why error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.now.lines++
-	if w.bad++; w.each {
-		w.sent = w.read() // what it counted is told at the end
-		w.write(appendResult(nil, refused(line, why)))
-	} else if w.allBad || w.bad <= errorsMax {
-		w.errs = appendResult(w.errs, refused(line, why))
+	if w.bad++; w.allBad || w.bad <= errorsMax {
+		w.waiting = appendResult(w.waiting, refused(line, why))
 		w.arm(0)
 	}
 }
 
-// relieve writes the reports of bad lines if many are waiting, before more lines are read.
+// relieve writes the results if many are waiting, before more lines are read.
 func (w *results) relieve() {
 	w.mu.Lock()
-	many := len(w.errs) >= errorsBytes
+	many := len(w.waiting) >= waitingMax
 	w.mu.Unlock()
 	if many {
 		w.fire()
@@ -98,10 +90,14 @@ func (w *results) arm(d time.Duration) {
 		return
 	}
 	w.armed = true
-	w.timer.Reset(d)
+	if w.timer == nil {
+		w.timer = time.AfterFunc(d, w.fire)
+	} else {
+		w.timer.Reset(d)
+	}
 }
 
-// fire writes the new results. It runs on the timer's goroutine or is called by relieve.
+// fire writes the new results. It runs on the timer's goroutine or is called by relieve or line.
 func (w *results) fire() {
 	w.writing.Lock()
 	defer w.writing.Unlock()
@@ -110,20 +106,22 @@ func (w *results) fire() {
 		w.mu.Unlock()
 		return
 	}
-	lines := w.errs
-	w.errs = nil
-	if now := w.read(); now != w.sent {
+	lines := w.waiting
+	w.waiting = nil
+	if now := w.read(); w.reportsCounts() && now != w.sent {
 		d := now.since(&w.sent)
 		w.sent = now
-		lines = appendResult(lines, &pushdapi.PublishResult{Lines: d.lines, Result: broker.Result(d.Counts)})
+		lines = appendResult(lines, pushdapi.PublishResult{Lines: d.lines, Result: broker.Result(d.Counts)})
 	}
 	w.mu.Unlock()
-	w.write(lines)
+	if len(lines) > 0 {
+		w.out.write(lines)
+	}
 	w.mu.Lock()
 	w.armed = false
-	if len(w.errs) > 0 {
+	if len(w.waiting) > 0 {
 		w.arm(0)
-	} else if w.receipt.Pending() > 0 || w.read() != w.sent {
+	} else if w.reportsCounts() && (w.receipt.Pending() > 0 || w.read() != w.sent) {
 		w.arm(resultsEvery)
 	}
 	w.mu.Unlock()
@@ -149,13 +147,36 @@ func (t totals) since(old *totals) totals {
 	return t
 }
 
-// line writes the result of one line: the outcomes since the previous line.
-func (w *results) line(line uint64, id string) {
+// line reports one line for ?results=each. Unless the line was refused, it adds the outcomes since the previous line.
+// Only a live stream gets the result at once. Otherwise many results share a write.
+func (w *results) line(r pushdapi.PublishResult) {
+	w.mu.Lock()
 	w.now.lines++
 	now := w.read()
 	d := now.since(&w.sent)
 	w.sent, d.Pending = now, w.receipt.Pending()
-	w.write(appendResult(nil, &pushdapi.PublishResult{Line: line, ID: id, Result: broker.Result(d.Counts)}))
+	if r.Code == "" {
+		r.Result = broker.Result(d.Counts)
+	} else {
+		w.bad++
+	}
+	w.waiting = appendResult(w.waiting, r)
+	w.mu.Unlock()
+	if w.live {
+		w.fire()
+	} else {
+		w.relieve()
+	}
+}
+
+// beforeWait schedules the results of the earlier lines, because the next line may take long. A request with a single
+// line therefore needs no timer.
+func (w *results) beforeWait() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if len(w.waiting) > 0 {
+		w.arm(resultsEvery)
+	}
 }
 
 // finish writes the last line and the end of the response. Nothing is written
@@ -163,7 +184,9 @@ func (w *results) line(line uint64, id string) {
 func (w *results) finish(failure string) {
 	w.mu.Lock()
 	w.closed = true
-	w.timer.Stop()
+	if w.timer != nil {
+		w.timer.Stop()
+	}
 	w.mu.Unlock()
 	w.writing.Lock() // waits for a fire under way
 	defer w.writing.Unlock()
@@ -175,38 +198,20 @@ func (w *results) finish(failure string) {
 			failure += fmt.Sprintf("; the first %d were reported", errorsMax)
 		}
 	}
-	w.write(appendResult(w.errs, &pushdapi.PublishResult{Lines: t.lines, Done: true, Error: failure, Result: broker.Result(t.Counts)}))
-	w.raw([]byte("0\r\n\r\n"))
+	w.out.end(appendResult(w.waiting, pushdapi.PublishResult{Lines: t.lines, Done: true, Error: failure, Result: broker.Result(t.Counts)}))
 }
 
 // refused returns the result of an invalid line.
-func refused(line uint64, why error) *pushdapi.PublishResult {
-	return &pushdapi.PublishResult{Line: line, Code: codeOf(why), Error: why.Error()}
+func refused(line uint64, why error) pushdapi.PublishResult {
+	return pushdapi.PublishResult{Line: line, Code: codeOf(why), Error: why.Error()}
 }
 
-func appendResult(dst []byte, r *pushdapi.PublishResult) []byte {
-	b, err := json.Marshal(r)
+func appendResult(dst []byte, r pushdapi.PublishResult) []byte {
+	b, err := json.Marshal(&r)
 	if err != nil { // its fields are plain
 		panic(err)
 	}
 	return append(append(dst, b...), '\n')
-}
-
-// write sends lines as one chunk.
-func (w *results) write(lines []byte) {
-	if len(lines) > 0 {
-		b := fmt.Appendf(nil, "%x\r\n", len(lines))
-		w.raw(append(append(b, lines...), "\r\n"...))
-	}
-}
-
-func (w *results) raw(b []byte) {
-	if w.failed {
-		return
-	}
-	_ = w.conn.SetWriteDeadline(time.Now().Add(resultTimeout))
-	_, err := w.out.Write(b)
-	w.failed = err != nil
 }
 
 // oversize is the error of a line that is too long to be read.

@@ -20,7 +20,7 @@ func TestResultsRest(t *testing.T) {
 		ours, theirs := net.Pipe()
 		defer ours.Close()
 		rcpt := receipt.NewTable(1).Open()
-		w := newResults(ours, rcpt)
+		w := newResults(&streamResponse{conn: ours, out: ours, chunked: true, begun: true}, rcpt, publishOptions{live: true})
 		start := time.Now()
 		var got []string
 		go func() { // ends with Close

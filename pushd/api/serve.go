@@ -51,11 +51,11 @@ func readSend(w http.ResponseWriter, r *http.Request, limit int64) ([]byte, erro
 	return io.ReadAll(http.MaxBytesReader(w, r.Body, limit))
 }
 
-// repeatSends answers the next requests with the same head without routing them or looking up their token again.
-func (p *Server) repeatSends(w *httpconn.Response, r *http.Request, all bool) {
+// repeat has serve answer the next requests with the same head, without routing them or looking up their token again.
+// If serve returns false, the handler gets the request.
+func repeat(w *httpconn.Response, r *http.Request, serve func(ctx context.Context, body []byte) bool) {
 	ctx := context.WithoutCancel(r.Context())
 	grant := access.From(ctx)
-	var sequence broker.Sequence
 	var used time.Time
 	w.Repeat(func(now time.Time, body []byte) bool {
 		if now.Sub(used) >= time.Second {
@@ -63,7 +63,19 @@ func (p *Server) repeatSends(w *httpconn.Response, r *http.Request, all bool) {
 				return false
 			}
 		}
-		if grant.Err() != nil || int64(len(body)) > p.broker.Knobs.BodyBytes.Get() {
+		if grant.Err() != nil || !serve(ctx, body) {
+			return false
+		}
+		countRefusal(ctx, w)
+		return true
+	})
+}
+
+// repeatSends serves the next requests like this one.
+func (p *Server) repeatSends(w *httpconn.Response, r *http.Request, all bool) {
+	var sequence broker.Sequence
+	repeat(w, r, func(ctx context.Context, body []byte) bool {
+		if int64(len(body)) > p.broker.Knobs.BodyBytes.Get() {
 			return false
 		}
 		var back bool
@@ -76,7 +88,6 @@ func (p *Server) repeatSends(w *httpconn.Response, r *http.Request, all bool) {
 		if back {
 			httpconn.PutBack(w, r, body)
 		}
-		countRefusal(ctx, w)
 		return true
 	})
 }

@@ -5,7 +5,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -13,8 +12,10 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
 	"github.com/pushfleet/pushfleet/pushd/api/httpconn"
 	"github.com/pushfleet/pushfleet/pushd/broker"
@@ -31,6 +32,9 @@ const (
 // movedText ends a stream after an upgrade.
 const movedText = "the node was upgraded: open a new stream, and resend the messages that got no response"
 
+// fullText ends a stream whose held results have no more memory.
+const fullText = "too many results are waiting for the end of the request body: resend the lines after the last one that was counted, in smaller requests"
+
 // stream is one POST /v1/publish. It belongs to its goroutine.
 type stream struct {
 	p       *Server
@@ -41,6 +45,8 @@ type stream struct {
 	message message.Message
 	wait    time.Duration
 	meter   *traffic.Meter
+	full    atomic.Bool // the held results have no more memory; the timer of the results may set it
+	skipped bool        // a line was not published because of that
 
 	buf     []byte // lines not complete yet, then free space
 	end     int    // of the bytes in buf
@@ -50,50 +56,68 @@ type stream struct {
 	line    uint64 // number of the line at the start of buf
 }
 
-// servePublish takes the connection over from net/http, so that it can be read
-// with raw calls while results are written.
-func (p *Server) servePublish(w http.ResponseWriter, r *http.Request) {
-	w.Header().Set("Connection", "close") // or net/http would wait for the body before it sends a refusal
-	wait, err := p.waitFor(r)
+// openStream returns a stream that still needs its input, its buffer and its results. The caller must close s.out.
+func (p *Server) openStream(ctx context.Context, o publishOptions) (*stream, error) {
+	out, err := p.broker.OpenStream(callerOf(ctx), !o.each)
 	if err != nil {
-		refuse(w, http.StatusBadRequest, "bad_wait", err.Error())
-		return
+		return nil, err
 	}
-	asked := r.URL.Query().Get("results")
-	if asked != "" && asked != "each" && asked != "refused" {
-		refuse(w, http.StatusBadRequest, "bad_results", fmt.Sprintf("results=%.40s: use each or refused, or omit the parameter to get only counts", asked))
-		return
-	}
-	if r.ProtoMajor != 1 || r.ProtoMinor != 1 {
-		refuse(w, http.StatusHTTPVersionNotSupported, "http_version", "a publish stream needs HTTP/1.1; use it, or POST /v1/send")
-		return
-	}
-	grant, meter := access.From(r.Context()), traffic.From(r.Context())
-	out, err := p.broker.OpenStream(broker.Caller{Token: tokenName(grant), Meter: meter}, asked != "each")
+	return &stream{p: p, grant: access.From(ctx), meter: traffic.From(ctx), wait: o.wait, out: out,
+		lineMax: int(p.broker.Knobs.MessageBytes.Get()) + lineExtra}, nil
+}
+
+// serveStream publishes lines as they arrive. It takes the connection over from net/http, so that it can be read with
+// raw calls while results are written.
+func (p *Server) serveStream(w http.ResponseWriter, r *http.Request, o publishOptions) {
+	s, err := p.openStream(r.Context(), o)
 	if err != nil {
+		skipBody(w, r)
 		refusePublish(w, err)
 		return
 	}
-	defer out.Close()
+	defer s.out.Close()
 	conn, early, err := httpconn.Hijack(w)
 	if err != nil {
-		refuse(w, http.StatusNotImplemented, "hijack", fmt.Sprintf("publish stream: %v; use POST /v1/send", err))
+		skipBody(w, r)
+		refuse(w, http.StatusNotImplemented, "hijack", "publish stream: "+err.Error()+"; use POST /v1/send")
 		return
 	}
 	defer conn.Close()
 	_ = conn.SetDeadline(time.Time{}) // net/http's
-	out.Track(conn)
+	s.out.Track(conn)
 	in, _ := httpconn.Sides(conn)
 	if len(early) > 0 {
 		in = io.MultiReader(bytes.NewReader(early), in)
 	}
 	defer context.AfterFunc(r.Context(), func() { _ = conn.SetReadDeadline(time.Now()) })()
-	s := &stream{p: p, grant: grant, meter: meter, wait: wait, in: body(in, r), lineMax: int(p.broker.Knobs.MessageBytes.Get()) + lineExtra,
-		out: out, results: newResults(conn, out.Receipt)}
-	s.results.allBad, s.results.each = asked == "refused", asked == "each"
-	s.serve(r)
-	out.Receipt.Close() // lingering needs none
+	s.in, s.buf = body(in, r), make([]byte, s.lineMax+readSize)
+	out := newStreamResponse(conn, r.ProtoAtLeast(1, 1))
+	if r.ProtoAtLeast(1, 1) && strings.EqualFold(r.Header.Get("Expect"), "100-continue") {
+		out.raw([]byte("HTTP/1.1 100 Continue\r\n\r\n")) // an interim response makes no proxy discard the body
+	}
+	if o.live {
+		out.begin()
+		s.results = newResults(out, s.out.Receipt, o)
+		s.finish(s.run())
+	} else {
+		s.runHeld(out, o)
+	}
+	s.out.Receipt.Close() // lingering needs none
 	linger(conn)
+}
+
+// runHeld responds after the last line that it publishes.
+func (s *stream) runHeld(out *streamResponse, o publishOptions) {
+	held := &heldResponse{next: out, buffers: &s.p.buffers, onFull: func() { s.full.Store(true) }}
+	defer held.close()
+	s.results = newResults(held, s.out.Receipt, o)
+	s.results.totalsOnly = true
+	failure := s.run()
+	if rest, ok := s.in.(*sized); ok && s.skipped && rest.left <= discardMax {
+		defer time.AfterFunc(resultTimeout, func() { _ = out.conn.SetReadDeadline(time.Now()) }).Stop()
+		_, _ = io.Copy(io.Discard, rest) // a publisher may not read before it has sent everything
+	}
+	s.finish(failure)
 }
 
 // body removes the framing from a request's body as it arrives.
@@ -121,24 +145,14 @@ func (s *sized) Read(b []byte) (int, error) {
 	return n, err
 }
 
-// serve writes the whole response.
-func (s *stream) serve(r *http.Request) {
-	s.results.raw(streamHead(r))
-	failure := s.run()
-	ctx, cancel := context.WithTimeout(context.Background(), s.wait)
-	defer cancel()
-	_ = s.results.receipt.Wait(ctx) // the result shows what is still pending
-	s.results.finish(failure)
-}
-
-// streamHead starts the response before the body has arrived, because results are written while lines are read.
-func streamHead(r *http.Request) []byte {
-	head := ""
-	if strings.EqualFold(r.Header.Get("Expect"), "100-continue") {
-		head = "HTTP/1.1 100 Continue\r\n\r\n"
+// finish waits for the last outcomes, and ends the response.
+func (s *stream) finish(failure string) {
+	if s.out.Receipt.Pending() > 0 {
+		ctx, cancel := context.WithTimeout(context.Background(), s.wait)
+		defer cancel()
+		_ = s.out.Receipt.Wait(ctx) // the result shows what is still pending
 	}
-	return []byte(head + "HTTP/1.1 200 OK\r\nContent-Type: application/x-ndjson\r\nCache-Control: no-store\r\n" +
-		"Transfer-Encoding: chunked\r\nConnection: close\r\n\r\n")
+	s.results.finish(failure)
 }
 
 // linger lets the last result reach a publisher that still writes: closing a
@@ -152,15 +166,15 @@ func linger(c net.Conn) {
 
 // run reads lines until the end of the body. If it stops earlier, it returns the reason.
 func (s *stream) run() (failure string) {
-	s.buf, s.line = make([]byte, s.lineMax+readSize), 1
+	s.line = 1
 	for size := readFirst; ; size = min(2*size, readSize) {
-		n, err := s.in.Read(s.buf[s.end : s.end+size])
+		n, err := s.in.Read(s.buf[s.end:min(s.end+size, len(s.buf))])
 		if s.end += n; n > 0 {
 			s.take()
 			s.results.relieve()
 		}
-		if s.p.broker.Moved() {
-			return movedText
+		if why := s.stopped(); why != "" {
+			return why
 		}
 		if err == io.EOF {
 			break
@@ -174,9 +188,18 @@ func (s *stream) run() (failure string) {
 	}
 	if s.end > 0 || s.skip { // a last line without a line end
 		s.work(func() { s.endLine(s.buf[:s.end]) })
-		if s.p.broker.Moved() {
-			return movedText
-		}
+		return s.stopped()
+	}
+	return ""
+}
+
+// stopped returns the reason why no further line is published, or "".
+func (s *stream) stopped() string {
+	switch {
+	case s.p.broker.Moved():
+		return movedText
+	case s.skipped:
+		return fullText
 	}
 	return ""
 }
@@ -204,8 +227,12 @@ func (s *stream) take() {
 	s.work(s.split)
 }
 
-// work runs f, which fills a batch, and posts the batch.
+// work runs f, which fills a batch, and posts the batch. With ?results=each, every line is a batch of its own.
 func (s *stream) work(f func()) {
+	if s.results.each {
+		f()
+		return
+	}
 	if !s.out.Begin() {
 		return // the lines in buf get no result, and run ends
 	}
@@ -248,7 +275,7 @@ func (s *stream) tooLong() {
 
 // endLine handles one line.
 func (s *stream) endLine(line []byte) {
-	if s.p.broker.Moved() { // since the line before
+	if s.skipped = s.full.Load(); s.skipped || s.p.broker.Moved() { // since the line before
 		return
 	}
 	number := s.line
@@ -260,6 +287,11 @@ func (s *stream) endLine(line []byte) {
 	}
 	if len(bytes.TrimSpace(line)) == 0 {
 		return
+	}
+	if s.results.each {
+		if s.results.beforeWait(); !s.out.Begin() {
+			return // the node was upgraded, so this line gets no result
+		}
 	}
 	m := &s.message
 	if err := s.p.accept(s.grant, line, m, false); err != nil {
@@ -279,9 +311,10 @@ func (s *stream) endLine(line []byte) {
 func (s *stream) refuse(number uint64, err error) {
 	s.meter.Refused(tokenName(s.grant), codeOf(err), err.Error())
 	s.out.Reject(isOversize(err))
-	if s.results.each { // the batch is empty, and the result is written at once, which may block
+	if s.results.each { // the batch is empty, and writing the result may block
 		s.out.End()
-		defer s.out.Begin()
+		s.results.line(refused(number, err))
+		return
 	}
 	s.results.badLine(number, err)
 }
@@ -290,9 +323,10 @@ func (s *stream) refuse(number uint64, err error) {
 // waits.
 func (s *stream) answer(number uint64, id string) {
 	s.out.End()
-	ctx, cancel := context.WithTimeout(context.Background(), s.wait)
-	s.out.Await(ctx)
-	cancel()
-	s.results.line(number, id) // blocks while the publisher does not read
-	s.out.Begin()              // endLine notices a failure
+	if s.out.Receipt.Pending() > 0 {
+		ctx, cancel := context.WithTimeout(context.Background(), s.wait)
+		s.out.Await(ctx)
+		cancel()
+	}
+	s.results.line(pushdapi.PublishResult{Line: number, ID: id}) // blocks while the publisher does not read
 }

@@ -171,6 +171,12 @@ type rawStream struct {
 
 func dialRaw(t *testing.T, network, addr, head string) *rawStream {
 	t.Helper()
+	return dialTarget(t, network, addr, " HTTP/1.1", head)
+}
+
+// dialTarget begins a request. target is the rest of its first line, after the path.
+func dialTarget(t *testing.T, network, addr, target, head string) *rawStream {
+	t.Helper()
 	c, err := net.Dial(network, addr)
 	if err != nil {
 		t.Fatal(err)
@@ -178,7 +184,7 @@ func dialRaw(t *testing.T, network, addr, head string) *rawStream {
 	t.Cleanup(func() { c.Close() })
 	_ = c.SetDeadline(time.Now().Add(20 * time.Second))
 	s := &rawStream{c, t, bufio.NewReader(c)}
-	s.write("POST /v1/publish HTTP/1.1\r\nHost: x\r\n" + head + "\r\n")
+	s.write("POST /v1/publish" + target + "\r\nHost: x\r\n" + head + "\r\n")
 	return s
 }
 

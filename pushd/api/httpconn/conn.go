@@ -242,11 +242,22 @@ func (c *conn) flush() error {
 	now := time.Now()
 	c.responding(now)
 	if c.writeDeadline.Sub(now) < httplimit.Response-httplimit.Response/16 { // as in expire
-		c.writeDeadline = now.Add(httplimit.Response)
-		_ = c.socket.SetWriteDeadline(c.writeDeadline) // the write reports a closed socket
+		c.setWriteDeadline(now.Add(httplimit.Response))
 	}
+	return c.writeResponses()
+}
+
+func (c *conn) setWriteDeadline(at time.Time) {
+	c.writeDeadline = at
+	_ = c.socket.SetWriteDeadline(at) // the write reports a closed socket
+}
+
+func (c *conn) writeResponses() error {
 	_, err := c.out.Write(c.responses)
 	c.responses = c.responses[:0]
+	if cap(c.responses) > 2*responsesMax { // the results of a batch, which an idle connection must not keep
+		c.responses, c.response.body = nil, nil
+	}
 	if clientClosed(err) {
 		return nil
 	}

@@ -2,10 +2,13 @@ package httpconn
 
 import (
 	"bytes"
+	"cmp"
 	"io"
 	"net/http"
 	"strconv"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/httplimit"
 )
 
 // Response is the http.ResponseWriter of a request that is answered directly.
@@ -23,6 +26,10 @@ type Response struct {
 	date    []byte
 	request []byte // see RequestBody
 	dated   int64  // the Unix time in date
+
+	chunked  bool      // the head was flushed
+	deadline time.Time // see SetWriteDeadline
+	err      error     // of a flush
 }
 
 // Header implements http.ResponseWriter.
@@ -34,6 +41,31 @@ func (w *Response) WriteHeader(status int) { w.status = status }
 func (w *Response) Write(b []byte) (int, error) {
 	w.body = append(w.body, b...)
 	return len(b), nil
+}
+
+// SetWriteDeadline limits the wait of FlushError. http.ResponseController calls it.
+func (w *Response) SetWriteDeadline(at time.Time) error {
+	w.deadline = at
+	return nil
+}
+
+// FlushError sends the response so far, which continues in chunks. After an error, the connection ends with the
+// request. A response that uses Defer must not be flushed. http.ResponseController calls it.
+func (w *Response) FlushError() error {
+	if w.err != nil {
+		return w.err
+	}
+	c, now := w.c, time.Now()
+	if !w.chunked {
+		c.responses = append(w.appendHead(c.responses), "\r\nTransfer-Encoding: chunked"+headEnd...)
+		w.chunked = true
+	}
+	c.responses = w.appendChunk(c.responses)
+	w.body = w.body[:0]
+	c.responding(now)
+	c.setWriteDeadline(cmp.Or(w.deadline, now.Add(httplimit.Response)))
+	w.err = c.writeResponses()
+	return w.err
 }
 
 // WriteJSON is a cheaper way to write a JSON body with Content-Type and Cache-Control. lines are further
@@ -66,6 +98,7 @@ func (w *Response) FinishDeferred() { w.c.finishDeferred() }
 func (w *Response) reset() {
 	clear(w.header)
 	w.status, w.body, w.json, w.back, w.later = http.StatusOK, w.body[:0], false, false, nil
+	w.chunked, w.deadline = false, time.Time{}
 }
 
 func (c *conn) newResponse() *Response {
@@ -101,6 +134,9 @@ func (c *conn) answer(size int, began time.Time) bool {
 		w.request = body
 		c.server.serveRequest(w, c.newRequest(bytes.NewReader(body), len(body)))
 		w.request = nil
+	}
+	if w.err != nil {
+		return false
 	}
 	if w.back {
 		c.moved()
@@ -138,7 +174,25 @@ func (c *conn) finishDeferred() {
 	c.deferred = c.deferred[:0]
 }
 
+// appendTo appends the part of the response that was not flushed.
 func (w *Response) appendTo(b []byte) []byte {
+	if w.chunked {
+		return append(w.appendChunk(b), "0"+headEnd...)
+	}
+	b = strconv.AppendInt(append(w.appendHead(b), "\r\nContent-Length: "...), int64(len(w.body)), 10)
+	return append(append(b, headEnd...), w.body...)
+}
+
+func (w *Response) appendChunk(b []byte) []byte {
+	if len(w.body) == 0 {
+		return b
+	}
+	b = append(strconv.AppendInt(b, int64(len(w.body)), 16), "\r\n"...)
+	return append(append(b, w.body...), "\r\n"...)
+}
+
+// appendHead appends the head without the framing of the body, and without the end of its last line.
+func (w *Response) appendHead(b []byte) []byte {
 	b = strconv.AppendInt(append(b, "HTTP/1.1 "...), int64(w.status), 10)
 	b = append(append(append(b, ' '), http.StatusText(w.status)...), "\r\n"...)
 	if w.json {
@@ -153,7 +207,5 @@ func (w *Response) appendTo(b []byte) []byte {
 	if second := w.now.Unix(); second != w.dated {
 		w.dated, w.date = second, w.now.UTC().AppendFormat(w.date[:0], http.TimeFormat)
 	}
-	b = append(append(b, "Date: "...), w.date...)
-	b = strconv.AppendInt(append(b, "\r\nContent-Length: "...), int64(len(w.body)), 10)
-	return append(append(b, headEnd...), w.body...)
+	return append(append(b, "Date: "...), w.date...)
 }

@@ -45,7 +45,7 @@ type Server struct {
 }
 
 // New takes s over. direct selects the POST requests that may be answered without net/http. Their handlers cannot
-// flush or hijack. When a client leaves, only GET and HEAD requests are cancelled at once; see WhileConnected.
+// hijack. When a client leaves, only GET and HEAD requests are cancelled at once; see WhileConnected.
 func New(s *http.Server, direct func(path string) bool) *Server {
 	p := &Server{http: s, direct: direct, context: s.ConnContext, loans: make(chan *loan), ended: make(chan struct{}), conns: map[*conn]struct{}{}}
 	p.end = sync.OnceFunc(func() { close(p.ended) })

@@ -73,11 +73,16 @@ func parseHop(text string) (netip.Addr, bool) {
 	return a.Unmap().WithZone(""), err == nil
 }
 
+// ProxyHeaders returns the names of the headers that proxies add.
+func ProxyHeaders() []string {
+	return []string{"Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP"}
+}
+
 // Proxied reports whether a request head has a header that proxies add.
 func Proxied(head []byte) bool {
 	for line := range bytes.Lines(head) {
 		key, _, _ := bytes.Cut(line, []byte(":"))
-		for _, name := range [...]string{"Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP"} {
+		for _, name := range ProxyHeaders() {
 			if len(key) == len(name) && bytes.EqualFold(key, []byte(name)) {
 				return true
 			}

@@ -1,0 +1,147 @@
+package api
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"slices"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/api/access"
+	"github.com/pushfleet/pushfleet/pushd/api/httpconn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+)
+
+// discardMax limits the bytes of an unpublished body that are read, so that its sender gets to read the response.
+const discardMax = 64 << 20
+
+// publishOptions are the settings of one POST /v1/publish.
+type publishOptions struct {
+	wait   time.Duration
+	each   bool // ?results=each
+	allBad bool // ?results=refused
+	live   bool // the response may begin before the body has ended
+}
+
+// servePublish publishes one message per line.
+//
+// A proxy that is built on net/http, such as Caddy or Traefik, discards pieces of the body that it is still forwarding
+// as soon as it passes on the head of the response. The remaining pieces can join into valid messages. So unless the
+// stream is live, no line is published that was read after the response began.
+func (p *Server) servePublish(w http.ResponseWriter, r *http.Request) {
+	o, err := p.publishOptionsOf(r)
+	if err != nil {
+		skipBody(w, r)
+		access.Refuse(w, err)
+		return
+	}
+	switch size := r.ContentLength; {
+	case size >= 0 && size <= bufferFree:
+		p.serveBatch(w, r, o)
+	case size > 0 && o.each && p.buffers.take(size): // each line waits for its outcome, so held results could be very late
+		defer p.buffers.free(size)
+		p.serveBatch(w, r, o)
+	default:
+		p.serveStream(w, r, o)
+	}
+}
+
+func (p *Server) publishOptionsOf(r *http.Request) (o publishOptions, err error) {
+	invalid := func(code, message string) error {
+		return &pushdapi.Error{Status: http.StatusBadRequest, Code: code, Message: message}
+	}
+	o.wait, err = p.waitFor(r)
+	if err != nil {
+		return o, invalid("bad_wait", err.Error())
+	}
+	query := r.URL.Query()
+	results, live := query.Get("results"), query.Get("live")
+	switch {
+	case results != "" && results != "each" && results != "refused":
+		return o, invalid("bad_results", fmt.Sprintf("results=%.40s: use each or refused, or omit the parameter to get only counts", results))
+	case live != "" && live != "0" && live != "1":
+		return o, invalid("bad_results", fmt.Sprintf("live=%.40s: use 0 or 1, or omit the parameter", live))
+	case !r.ProtoAtLeast(1, 1) && r.Header["Content-Length"] == nil:
+		return o, &pushdapi.Error{Status: http.StatusHTTPVersionNotSupported, Code: "http_version",
+			Message: "a publish stream without a Content-Length needs HTTP/1.1; use it, or POST /v1/send"}
+	}
+	o.each, o.allBad = results == "each", results == "refused"
+	o.live = r.ContentLength < 0 && (live == "1" || live == "" && !proxied(r))
+	return o, nil
+}
+
+func proxied(r *http.Request) bool {
+	return slices.ContainsFunc(wire.ProxyHeaders(), func(name string) bool { return len(r.Header.Values(name)) > 0 })
+}
+
+// skipBody prepares a refusal. A proxy that cannot send the whole body may report an error of its own instead.
+func skipBody(w http.ResponseWriter, r *http.Request) {
+	if r.ContentLength < 0 || r.ContentLength > discardMax || r.Header.Get("Expect") != "" {
+		w.Header().Set("Connection", "close") // or net/http would wait for the body
+		return
+	}
+	_, _ = io.Copy(io.Discard, r.Body) // after an error, net/http closes the connection
+}
+
+// serveBatch reads the whole body before it publishes, and keeps the connection.
+func (p *Server) serveBatch(w http.ResponseWriter, r *http.Request, o publishOptions) {
+	body, err := io.ReadAll(r.Body)
+	if errors.Is(err, httpconn.ErrBusy) {
+		refuseBody(w, err, 0)
+		return
+	}
+	if direct, ok := w.(*httpconn.Response); ok {
+		p.repeatBatches(direct, r, o)
+	}
+	p.publishBatch(r.Context(), w, o, body, err)
+}
+
+// repeatBatches is like repeatSends.
+func (p *Server) repeatBatches(w *httpconn.Response, r *http.Request, o publishOptions) {
+	defaultWait := r.URL.Query().Get("wait") == ""
+	repeat(w, r, func(ctx context.Context, body []byte) bool {
+		if defaultWait {
+			o.wait = p.broker.Knobs.Wait.Get()
+		}
+		p.publishBatch(ctx, w, o, body, nil)
+		return true
+	})
+}
+
+// publishBatch publishes the lines of a body. If the body is incomplete, cut is the reason.
+func (p *Server) publishBatch(ctx context.Context, w http.ResponseWriter, o publishOptions, body []byte, cut error) {
+	s, err := p.openStream(ctx, o)
+	if err != nil {
+		refusePublish(w, err)
+		return
+	}
+	defer s.out.Close()
+	s.in = &batchBody{s: s, rest: *bytes.NewReader(body), cut: cut}
+	s.buf = make([]byte, min(len(body)+1, s.lineMax+readSize))
+	s.results = newResults(newBatchResponse(w), s.out.Receipt, o)
+	s.finish(s.run())
+}
+
+// batchBody is a body in memory. Like a socket, it is interrupted by a drain and by the end of the token.
+type batchBody struct {
+	s    *stream
+	rest bytes.Reader
+	cut  error
+}
+
+func (b *batchBody) Read(p []byte) (int, error) {
+	switch {
+	case b.rest.Len() == 0 && errors.Is(b.cut, os.ErrDeadlineExceeded):
+		return 0, io.ErrUnexpectedEOF // the publisher has stalled; the timeout would be taken for a drain
+	case b.rest.Len() == 0 && b.cut != nil:
+		return 0, b.cut
+	case b.rest.Len() > 0 && (b.s.p.broker.Draining() || b.s.grant.Err() != nil):
+		return 0, os.ErrDeadlineExceeded
+	}
+	return b.rest.Read(p)
+}

@@ -1,0 +1,152 @@
+package api
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/rawsys"
+)
+
+// resultTimeout is how long a write waits for a publisher that does not read. All later results are discarded.
+const resultTimeout = 10 * time.Second
+
+// response carries the result lines of one POST /v1/publish. It does not keep the slices that it gets.
+type response interface {
+	// write may block for resultTimeout.
+	write(lines []byte)
+	// end writes the last lines.
+	end(lines []byte)
+}
+
+var asLines = []string{"application/x-ndjson"} // never changed
+
+// batchResponse responds to a request whose body has been read.
+type batchResponse struct {
+	w      http.ResponseWriter
+	failed bool
+}
+
+func newBatchResponse(w http.ResponseWriter) *batchResponse {
+	h := w.Header()
+	h["Content-Type"], h["Cache-Control"] = asLines, notStored
+	return &batchResponse{w: w}
+}
+
+func (b *batchResponse) write(lines []byte) {
+	b.end(lines)
+	b.failed = b.failed || http.NewResponseController(b.w).Flush() != nil
+}
+
+func (b *batchResponse) end(lines []byte) {
+	if b.failed {
+		return
+	}
+	_ = http.NewResponseController(b.w).SetWriteDeadline(time.Now().Add(resultTimeout)) // the write reports a closed connection
+	_, err := b.w.Write(lines)
+	b.failed = err != nil
+}
+
+// streamResponse responds on a connection that was taken from net/http. The response ends the connection.
+type streamResponse struct {
+	conn    net.Conn
+	out     io.Writer
+	chunked bool // false for HTTP/1.0
+	begun   bool
+	failed  bool
+}
+
+func newStreamResponse(c net.Conn, chunked bool) *streamResponse {
+	s := &streamResponse{conn: c, chunked: chunked}
+	_, s.out = rawsys.Sides(c)
+	return s
+}
+
+// begin writes the head, unless it was written before.
+func (s *streamResponse) begin() {
+	if s.begun {
+		return
+	}
+	s.begun = true
+	head := "HTTP/1.1 200 OK\r\nContent-Type: application/x-ndjson\r\nCache-Control: no-store\r\n"
+	if s.chunked {
+		head += "Transfer-Encoding: chunked\r\n"
+	}
+	s.raw([]byte(head + "Connection: close\r\n\r\n"))
+}
+
+func (s *streamResponse) write(lines []byte) {
+	s.begin()
+	if s.chunked {
+		lines = append(append(fmt.Appendf(nil, "%x\r\n", len(lines)), lines...), "\r\n"...)
+	}
+	s.raw(lines)
+}
+
+func (s *streamResponse) end(lines []byte) {
+	s.write(lines)
+	if s.chunked {
+		s.raw([]byte("0\r\n\r\n"))
+	}
+}
+
+func (s *streamResponse) raw(b []byte) {
+	if s.failed {
+		return
+	}
+	_ = s.conn.SetWriteDeadline(time.Now().Add(resultTimeout)) // the write reports a closed connection
+	_, err := s.out.Write(b)
+	s.failed = err != nil
+}
+
+// heldResponse sends nothing before its end. Its methods do not wait until then.
+type heldResponse struct {
+	next     response
+	buffers  *buffers
+	blocks   [][]byte
+	size     int64 // of the blocks
+	reserved int64 // of buffers
+	onFull   func()
+}
+
+// heldBlock is the size of a block of held results. One growing slice would need twice the memory.
+const heldBlock = 32 << 10
+
+// write keeps the lines even if there is no memory left for them, because their messages were published.
+func (h *heldResponse) write(lines []byte) {
+	for len(lines) > 0 {
+		if len(h.blocks) == 0 || len(h.blocks[len(h.blocks)-1]) == heldBlock {
+			h.addBlock()
+		}
+		last := &h.blocks[len(h.blocks)-1]
+		n := min(len(lines), heldBlock-len(*last))
+		*last, lines = append(*last, lines[:n]...), lines[n:]
+	}
+}
+
+func (h *heldResponse) addBlock() {
+	h.blocks = append(h.blocks, make([]byte, 0, heldBlock))
+	h.size += heldBlock
+	switch {
+	case h.size <= bufferFree:
+	case h.buffers.take(heldBlock):
+		h.reserved += heldBlock
+	default:
+		h.onFull()
+	}
+}
+
+func (h *heldResponse) end(lines []byte) {
+	for _, block := range h.blocks {
+		h.next.write(block)
+	}
+	h.next.end(lines)
+}
+
+// close frees the memory.
+func (h *heldResponse) close() {
+	h.buffers.free(h.reserved)
+	h.blocks, h.reserved = nil, 0
+}
