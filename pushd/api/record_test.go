@@ -29,7 +29,7 @@ func (f *answeringFleet) Publish(from routing.Publisher, m []routing.Message) in
 	for i := range results {
 		results[i] = f.result
 	}
-	if f.answer = func() { f.relay.Finished(from.Receipt, results, &routing.Counts{}) }; !f.late {
+	if f.answer = func() { f.relay.Finished(from.Receipt, nil, results, &routing.Counts{}) }; !f.late {
 		f.answer()
 	}
 	return len(results)

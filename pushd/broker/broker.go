@@ -111,8 +111,9 @@ type Broker struct {
 	arrival arrival
 	clients clientQueue
 
-	relayWait *sync.Cond                 // see wakeRelay
-	entrance  chan struct{}              // see takeSlot
+	relayWait *sync.Cond    // see wakeRelay
+	entrance  chan struct{} // see takeSlot
+	reach     reach
 	budgets   [math.MaxUint8 + 1]budgets // by the ID of an application
 
 	draining atomic.Bool

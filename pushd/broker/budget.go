@@ -22,6 +22,8 @@ const (
 	memberCost = 128
 	// membersMax is the most members that count. After so many, a fan-out gives way to the loop's other work.
 	membersMax = 64
+	// remoteMany is the number of members on other nodes from which a message is mainly their work.
+	remoteMany = 16
 	// copyShare is the ratio of the cost of reading a message's data to that of writing it to one more member.
 	copyShare = 16
 
@@ -36,6 +38,7 @@ const (
 // Each kind of work has its own, so that it does not wait behind a failed store or a long list of users.
 type budgets struct {
 	ordinary *overload.Budget
+	remote   *overload.Budget // an ordinary message to many members on other nodes, whose lack of CPU time is not known here
 	stored   *overload.Budget // a small stored message whose publisher awaits the outcome
 	bulk     *overload.Budget // all other stored messages
 
@@ -46,6 +49,7 @@ func (p *Broker) newBudgets() budgets {
 	always := func() bool { return true }
 	return budgets{
 		ordinary: overload.NewBudget(p.budgetSize, p.lacksCPU),
+		remote:   overload.NewBudget(p.budgetSize, always),
 		stored:   overload.NewBudget(p.budgetSize, always),
 		bulk:     overload.NewBudget(p.budgetSize, always),
 	}
@@ -80,11 +84,13 @@ func (p *Broker) budgetsOf(m *message.Message) *budgets {
 	return &p.budgets[0]
 }
 
-func (b *budgets) of(stores, awaited bool, cost int64) *overload.Budget {
+func (b *budgets) of(w work, awaited bool) *overload.Budget {
 	switch {
-	case !stores:
+	case !w.stores && w.remote:
+		return b.remote
+	case !w.stores:
 		return b.ordinary
-	case awaited && !isHeavy(cost):
+	case awaited && !isHeavy(w.cost):
 		return b.stored
 	}
 	return b.bulk
@@ -94,34 +100,64 @@ func (b *budgets) of(stores, awaited bool, cost int64) *overload.Budget {
 func (p *Broker) waitingRequests() (n int64) {
 	for i := range p.budgets {
 		b := &p.budgets[i]
-		n += b.ordinary.Waiting() + b.stored.Waiting() + b.bulk.Waiting()
+		n += b.ordinary.Waiting() + b.remote.Waiting() + b.stored.Waiting() + b.bulk.Waiting()
 	}
 	return n
 }
 
-// costOf estimates the work for a message, in bytes of a budget. Each stored copy costs as much as a request.
-func (p *Broker) costOf(m *message.Message) int64 {
+// work is the estimated work for some messages.
+type work struct {
+	cost   int64 // in bytes of a budget
+	stores bool  // some messages go to the store
+	remote bool  // some messages have remoteMany members on other nodes
+}
+
+func (w *work) add(other work) {
+	w.cost += other.cost
+	w.stores = w.stores || other.stores
+	w.remote = w.remote || other.remote
+}
+
+// workOf estimates the work for a message. Each stored copy costs as much as a request.
+func (p *Broker) workOf(m *message.Message) work {
 	targets, size := int64(m.Weight()), int64(len(m.Data))
 	if p.stores(m) {
-		return targets * (size + overload.RequestBytes)
+		return work{cost: targets * (size + overload.RequestBytes), stores: true}
 	}
-	return targets*(size+routingCost) + p.membersOf(m)*(size/copyShare+memberCost)
+	members, remote := p.membersOf(m)
+	return work{cost: targets*(size+routingCost) + members*(size/copyShare+memberCost), remote: remote >= remoteMany}
 }
 
-// membersOf returns the number of connections on this node that count for a message to groups or to everybody.
-func (p *Broker) membersOf(m *message.Message) (n int64) {
+// membersOf returns the number of connections that count for a message to groups or to everybody, and an estimate of
+// its connections on other nodes.
+func (p *Broker) membersOf(m *message.Message) (counted, remote int64) {
 	switch {
 	case m.User.Given() || len(m.Users) > 0:
-		return 0
+		return 0, 0
 	case m.Group.Given():
-		return min(membersMax, p.Router.GroupSize(m.Group.View()))
+		return p.membersOfGroup(&m.Group)
 	case len(m.Groups) == 0:
-		return membersMax
+		return membersMax, p.reachOf(nil)
 	}
 	for i := range m.Groups {
-		n += min(membersMax, p.Router.GroupSize(m.Groups[i].View()))
+		c, r := p.membersOfGroup(&m.Groups[i])
+		counted, remote = counted+c, remote+r
 	}
-	return n
+	return counted, remote
+}
+
+func (p *Broker) membersOfGroup(group *message.Text) (counted, remote int64) {
+	local := p.Router.GroupSize(group.View())
+	remote = max(0, p.reachOf(group.Val)-local)
+	return min(membersMax, local+remote), remote
+}
+
+// reachOf returns the connections that the last message to a group, or to everybody for nil, has reached in the fleet.
+func (p *Broker) reachOf(group []byte) int64 {
+	if p.Fleet == nil || !p.Fleet.Any() {
+		return 0
+	}
+	return p.reach.of(p.Fleet.NameOf(true, group))
 }
 
 func isHeavy(cost int64) bool { return cost >= 2*overload.RequestBytes }
@@ -130,7 +166,7 @@ func isHeavy(cost int64) bool { return cost >= 2*overload.RequestBytes }
 // Publish, because it could otherwise wait for the budget that those calls hold. Half of the receipts are reserved
 // for callers of Publish.
 func (p *Broker) MayStart(o Options, m *message.Message) bool {
-	return p.hasSpareReceipts() && p.budgetsOf(m).of(p.stores(m), o.Wait > 0, p.costOf(m)).HasRoom()
+	return p.hasSpareReceipts() && p.budgetsOf(m).of(p.workOf(m), o.Wait > 0).HasRoom()
 }
 
 func (p *Broker) hasSpareReceipts() bool { return p.Receipts.Opened() < receipt.OpenMax/2 }
@@ -144,7 +180,7 @@ func (c *Call) admit(ctx context.Context, all *budgets, awaited bool) error {
 		c.data = &all.data
 		c.data.Add(c.dataBytes)
 	}
-	b := all.of(c.stores, awaited, c.cost)
+	b := all.of(c.work, awaited)
 	var err error
 	if c.corked {
 		b.Take(c.cost)
@@ -170,7 +206,7 @@ func (c *Call) freeData() {
 // were refunded then, the budget would keep admitting calls while the backlog grows.
 func (c *Call) leavesWork() bool {
 	unawaited := c.stores && c.until == 0
-	heavy := isHeavy(c.cost) && c.p.hasSpareReceipts() // a failed node must not use up the receipts
+	heavy := (isHeavy(c.cost) || c.remote) && c.p.hasSpareReceipts() // a failed node must not use up the receipts
 	return c.budget != nil && (unawaited || heavy) && c.receipt.Pending() > 0
 }
 

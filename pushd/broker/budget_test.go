@@ -10,9 +10,12 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/broker/brokertest"
+	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
+	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
 	"github.com/pushfleet/pushfleet/pushd/meter/overload"
 	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
@@ -453,4 +456,53 @@ func TestFloodToGroupsLeavesABoundedBacklog(t *testing.T) {
 			s.End()
 		}
 	})
+}
+
+// The publisher's node has no clients and is idle, while the nodes of the members have fallen behind.
+func TestMembersOnOtherNodesCount(t *testing.T) {
+	f := func(name string, members uint64, wantInFlight int, flood func(t *testing.T, b *broker.Broker)) {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				b, others := busyBroker(t, false), &brokertest.Fleet{Room: 2000}
+				b.Fleet, b.CPU.Spent = others, func() time.Duration { return 0 }
+				if _, err := b.Publish(t.Context(), broker.Options{}, parse(t, `{"group":"hall","data":1}`)); err != nil {
+					t.Fatal(err)
+				}
+				b.NewRelay().Finished(0, others.Got, []message.Outcome{message.Routed}, &routing.Counts{push.DropNone: members})
+				others.Got = nil
+				var running sync.WaitGroup
+				running.Go(func() { flood(t, b) })
+				time.Sleep(5 * time.Second)
+				synctest.Wait()
+				if got := len(others.Got); got != wantInFlight {
+					t.Errorf("%d messages wait for the other nodes, want %d", got, wantInFlight)
+				}
+				for _, other := range []string{`{"group":"quiet:hall","data":1}`, `{"user":"bob","data":1}`} {
+					if !b.MayStart(broker.Options{}, parse(t, other)) {
+						t.Errorf("%s has to wait", other)
+					}
+				}
+				b.Drain()
+				running.Wait()
+				time.Sleep(time.Minute) // until the calls are closed
+			})
+		})
+	}
+	requests := func(t *testing.T, b *broker.Broker) {
+		for range 1000 {
+			_, _ = b.Publish(t.Context(), broker.Options{MayRefuse: true}, parse(t, `{"group":"hall","data":1}`))
+		}
+	}
+	stream := func(t *testing.T, b *broker.Broker) {
+		s := openStream(t, &brokertest.Rig{Broker: b})
+		for range 1000 {
+			s.Begin()
+			s.Add(parse(t, `{"group":"hall","data":1}`))
+			s.End()
+		}
+	}
+	const fit = overload.BudgetMin/(1+256+64*128) + 1
+	f("requests", 400, fit, requests)
+	f("stream", 400, fit, stream)
+	f("small group", 3, 1000, requests)
 }

@@ -2,7 +2,6 @@ package broker
 
 import (
 	"context"
-	"slices"
 	"sync/atomic"
 	"time"
 
@@ -35,16 +34,15 @@ func (p *Broker) Publish(ctx context.Context, o Options, messages ...*message.Me
 
 // Call is a publish whose messages were routed, and whose outcomes have not been collected.
 type Call struct {
+	work
 	p         *Broker
 	receipt   *receipt.Receipt
 	until     int64 // end of the wait for outcomes, on the node's clock; 0 if there is no wait
 	weight    int
-	cost      int64            // see costOf
 	budget    *overload.Budget // nil if the call is not charged
 	dataBytes int64
 	data      *atomic.Int64 // nil unless dataBytes are counted there
 	corked    bool
-	stores    bool // some messages go to the store
 	forwarded bool // some messages went to their owners
 	noMemory  bool // every message was dropped for lack of memory
 }
@@ -61,11 +59,11 @@ func (p *Broker) start(ctx context.Context, o Options, corked bool, messages []*
 	if p.draining.Load() {
 		return Call{}, ErrDraining
 	}
-	now, stores := p.Clock(), slices.ContainsFunc(messages, p.stores)
-	c := Call{p: p, corked: corked, stores: stores}
+	now := p.Clock()
+	c := Call{p: p, corked: corked}
 	for _, m := range messages {
 		c.weight += m.Weight()
-		c.cost += p.costOf(m)
+		c.add(p.workOf(m))
 		c.dataBytes += int64(len(m.Data))
 		meterGroups(o.Meter, m)
 	}
@@ -103,7 +101,7 @@ func (p *Broker) start(ctx context.Context, o Options, corked bool, messages []*
 	p.release()
 	c.noMemory = in.tally.Dropped[push.DropMemory] > 0 && in.tally.Published == 0
 	if o.Wait > 0 {
-		if stores {
+		if c.stores {
 			o.Wait = max(o.Wait, p.Inbox.Patience()+storeSlack)
 		}
 		c.until = p.Clock() + int64(o.Wait)

@@ -40,7 +40,7 @@ func TestRelay(t *testing.T) {
 				t.Errorf("%s: %s, want %s", body, line, tail)
 			}
 		}
-		from.NewRelay().Finished(r.ID(), found, got)
+		from.NewRelay().Finished(r.ID(), other.Got, found, got)
 		if c := r.Counts(); c.Pending != 0 || c.Delivered != want[push.DropNone] || (c.Absent == 1) != (o == 0) {
 			t.Errorf("answered, and pending: %+v", c)
 		}

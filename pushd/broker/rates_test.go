@@ -26,7 +26,7 @@ func TestRatesCountDropsAndContinueAcrossUpgrade(t *testing.T) {
 		if _, err := old.Publish(t.Context(), broker.Options{}, slices.Repeat([]*message.Message{parse(t, `{"user":"bob","data":1}`)}, 50)...); err != nil {
 			t.Fatal(err)
 		}
-		old.NewRelay().Finished(0, []message.Outcome{message.Unreachable, message.Duplicate}, &routing.Counts{})
+		old.NewRelay().Finished(0, nil, []message.Outcome{message.Unreachable, message.Duplicate}, &routing.Counts{})
 		old.Stored(0, store.WriteResult{Err: errors.New("no store")})
 		old.Rates()
 	}

@@ -95,8 +95,9 @@ func (r *Relay) Gap(missed func(partition.Name) bool, emptyGroups []string) {
 }
 
 // Finished reports the outcomes of messages that were given to Fleet.Publish.
-func (r *Relay) Finished(id uint32, results []message.Outcome, counts *routing.Counts) {
+func (r *Relay) Finished(id uint32, messages []routing.Message, results []message.Outcome, counts *routing.Counts) {
 	p := r.p
+	p.reach.note(messages, counts)
 	for reason, n := range counts {
 		if n > 0 && reason == routing.CountKept {
 			p.Receipts.Count(id, receipt.Kept, uint32(n))

@@ -26,7 +26,7 @@ type Stream struct {
 	unmetered int        // messages of this batch; counting each would lock the meter for every message
 
 	budget   *overload.Budget // for the message that the last batch began with; nil before the first batch
-	cost     int64            // of the last batch; see costOf
+	cost     int64            // of the last batch; see workOf
 	charged  *overload.Budget // which has admitted this batch; or nil
 	estimate int64            // the cost with which it was admitted
 	ctx      context.Context  // done when the stream is interrupted
@@ -98,12 +98,9 @@ func (s *Stream) NeedsOwnTurn(m *message.Message) bool {
 
 // BeginWith is Begin for a batch whose first message is known.
 func (s *Stream) BeginWith(m *message.Message) bool {
-	s.budget, s.cost = s.budgetOf(m), s.in.p.costOf(m)
+	w := s.in.p.workOf(m)
+	s.budget, s.cost = s.in.p.budgetsOf(m).of(w, false), w.cost
 	return s.Begin()
-}
-
-func (s *Stream) budgetOf(m *message.Message) *overload.Budget {
-	return s.in.p.budgetsOf(m).of(s.in.p.stores(m), false, 0)
 }
 
 func (s *Stream) release() {
@@ -116,10 +113,11 @@ func (s *Stream) release() {
 
 // Add routes a message that has passed Check and Admit. The caller may reuse it afterwards.
 func (s *Stream) Add(m *message.Message) {
+	w := s.in.p.workOf(m)
 	if s.in.tally.Lines == 0 {
-		s.budget, s.cost = s.budgetOf(m), 0
+		s.budget, s.cost = s.in.p.budgetsOf(m).of(w, false), 0
 	}
-	s.cost += s.in.p.costOf(m)
+	s.cost += w.cost
 	s.unmetered += m.Weight()
 	meterGroups(s.in.meter, m)
 	s.in.tally.Lines++

@@ -34,7 +34,7 @@ type Gateway interface {
 	Deliver(bodies [][]byte, from routing.Source, done func([]message.Outcome, *routing.Counts))
 	Gap(missed func(partition.Name) bool, emptyGroups []string)
 	Presence(*message.RosterUpdate)
-	Finished(receipt uint32, results []message.Outcome, counts *routing.Counts)
+	Finished(receipt uint32, messages []routing.Message, results []message.Outcome, counts *routing.Counts)
 }
 
 // Config is what New needs.

@@ -42,13 +42,13 @@ func (h host) Deliver(t routing.Ticket, messages []routing.Message) {
 	})
 }
 
-func (h host) Finished(receipt uint32, results []message.Outcome, counts *routing.Counts) {
+func (h host) Finished(receipt uint32, messages []routing.Message, results []message.Outcome, counts *routing.Counts) {
 	if h.apart.Load() && !h.linked.Load() {
 		for i := range results {
 			results[i] |= message.Unreachable
 		}
 	}
-	h.gateway.Finished(receipt, results, counts)
+	h.gateway.Finished(receipt, messages, results, counts)
 }
 
 func (h host) Missed(missed func(partition.Name) bool) {

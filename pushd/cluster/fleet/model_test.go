@@ -212,7 +212,7 @@ func (g modelGateway) Add(task func()) { g.tasks <- task }
 func (g modelGateway) AddToLane(_ int, task func()) { g.Add(task) }
 func (g modelGateway) Close()                       { close(g.tasks) }
 
-func (modelGateway) Finished(uint32, []message.Outcome, *routing.Counts) {}
+func (modelGateway) Finished(uint32, []routing.Message, []message.Outcome, *routing.Counts) {}
 
 func (g modelGateway) Gap(func(partition.Name) bool, []string) { g.n.w.t.Error("a loss is reported") }
 

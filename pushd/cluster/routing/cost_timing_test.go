@@ -55,7 +55,7 @@ func (h bareHost) Deliver(t Ticket, messages []Message) {
 	h.w.after(0, func() { h.do(func() { h.Delivered(t, results, &Counts{}) }) })
 }
 
-func (h bareHost) Finished(_ uint32, results []message.Outcome, _ *Counts) {
+func (h bareHost) Finished(_ uint32, _ []Message, results []message.Outcome, _ *Counts) {
 	*h.finished += len(results)
 }
 

@@ -200,5 +200,5 @@ func (en *entry) finishMessages(p *publication, messages []Message, results []me
 	if p.open == 0 {
 		en.publications.Remove(p.element)
 	}
-	en.host.Finished(p.Receipt, results, counts)
+	en.host.Finished(p.Receipt, messages, results, counts)
 }

@@ -47,7 +47,7 @@ type Host interface {
 	// Deliver gives messages to this node's connections, and leads to a call of Node.Delivered.
 	Deliver(t Ticket, messages []Message)
 	// Finished reports the outcome of messages that were given to Node.Publish.
-	Finished(receipt uint32, results []message.Outcome, counts *Counts)
+	Finished(receipt uint32, messages []Message, results []message.Outcome, counts *Counts)
 	// Missed reports that this node's receivers of some names may lack a message. The name 0 stands for
 	// all receivers. The function may be called later, from any goroutine.
 	Missed(names func(partition.Name) bool)

@@ -432,7 +432,7 @@ func (p *process) Deliver(t Ticket, messages []Message) {
 	p.clients.Deliver(t, messages)
 }
 
-func (p *process) Finished(receipt uint32, results []message.Outcome, _ *Counts) {
+func (p *process) Finished(receipt uint32, _ []Message, results []message.Outcome, _ *Counts) {
 	p.c.reach("resend", p.entry.resent > 0)
 	for i, result := range results {
 		m := p.c.messages[int(receipt)+i]

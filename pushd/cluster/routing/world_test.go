@@ -258,7 +258,7 @@ func (n *simNode) Deliver(t Ticket, messages []Message) {
 	n.later(func() { n.Delivered(t, results, counts) })
 }
 
-func (n *simNode) Finished(receipt uint32, results []message.Outcome, counts *Counts) {
+func (n *simNode) Finished(receipt uint32, _ []Message, results []message.Outcome, counts *Counts) {
 	m := n.w.sent[receipt]
 	if m.answerAt != 0 {
 		n.w.t.Errorf("message %d has a second outcome", receipt)
