@@ -63,7 +63,12 @@ func repeat(w *httpconn.Response, r *http.Request, serve func(ctx context.Contex
 				return false
 			}
 		}
-		if grant.Err() != nil || !serve(ctx, body) {
+		switch {
+		case grant.Err() != nil:
+			return false
+		case w.Overloaded():
+			refuseBusy(ctx, w)
+		case !serve(ctx, body):
 			return false
 		}
 		countRefusal(ctx, w)

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/httplimit"
+	"github.com/pushfleet/pushfleet/pushd/meter/overload"
 )
 
 const (
@@ -48,7 +49,8 @@ type conn struct {
 	responses []byte   // not written yet
 	deferred  []func() // see Response.Defer
 
-	timing timing
+	timing   timing
+	pipeline overload.Pipeline
 
 	reserved      reservation
 	keepsLarge    bool      // see trimBuffer

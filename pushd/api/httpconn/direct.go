@@ -21,6 +21,7 @@ type Response struct {
 	lines   string // see WriteJSON
 	back    bool   // see PutBack
 	more    bool   // bytes of a further request follow
+	late    bool   // see Overloaded
 	later   func() // see Defer
 	now     time.Time
 	date    []byte
@@ -82,6 +83,10 @@ func (w *Response) RequestBody() []byte { return w.request }
 // Content-Length. f writes to w. If f returns false without writing, the handler gets the request.
 func (w *Response) Repeat(f func(now time.Time, body []byte) bool) { w.c.head.repeat = f }
 
+// Overloaded reports whether a function of Repeat must refuse the request, because too many requests wait after it.
+// A handler gets ErrBusy from the body instead.
+func (w *Response) Overloaded() bool { return w.late }
+
 // deferredMax limits the pipelined requests of a connection that are in progress together.
 const deferredMax = 64
 
@@ -127,12 +132,16 @@ func (c *conn) answer(size int, began time.Time) bool {
 	h, w := &c.head, c.newResponse()
 	c.received(began, w.now)
 	w.more = len(c.unread) > size
+	w.late = c.pipeline.Refuses(w.now, size, w.more, c.backlog)
 	body := c.unread[h.size:size:size]
 	if h.repeat == nil || c.server.give.Load() != nil || c.server.closing() || !h.repeat(w.now, body) {
 		h.repeat = nil
 		c.finishDeferred()
-		w.request = body
-		c.server.serveRequest(w, c.newRequest(bytes.NewReader(body), len(body)))
+		var in io.Reader = busyBody{}
+		if !w.late {
+			w.request, in = body, bytes.NewReader(body)
+		}
+		c.server.serveRequest(w, c.newRequest(in, len(body)))
 		w.request = nil
 	}
 	if w.err != nil {

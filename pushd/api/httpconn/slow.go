@@ -89,19 +89,30 @@ func (p *Server) Silent() (peers []net.Addr) {
 	return peers
 }
 
+// backlog returns the bytes that were received and not consumed, including those in the socket.
+func (c *conn) backlog() int64 {
+	var inSocket int
+	withSocket(c.socket, func(fd int) { inSocket, _ = unix.IoctlGetInt(fd, unix.SIOCINQ) }) // 0 after an error
+	return int64(len(c.unread) + inSocket)
+}
+
 // tcpInfo returns nil unless the socket is an open TCP socket.
 func tcpInfo(socket net.Conn) (info *unix.TCPInfo) {
+	withSocket(socket, func(fd int) {
+		if got, err := unix.GetsockoptTCPInfo(fd, unix.IPPROTO_TCP, unix.TCP_INFO); err == nil {
+			info = got
+		}
+	})
+	return info
+}
+
+// withSocket calls f with the descriptor of a connection, if it has one and is open.
+func withSocket(socket net.Conn, f func(fd int)) {
 	withFD, ok := socket.(syscall.Conn)
 	if !ok {
-		return nil
+		return
 	}
-	raw, err := withFD.SyscallConn()
-	if err != nil {
-		return nil
+	if raw, err := withFD.SyscallConn(); err == nil {
+		_ = raw.Control(func(fd uintptr) { f(int(fd)) }) // fails if the socket is closed
 	}
-	closed := raw.Control(func(fd uintptr) { info, err = unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO) })
-	if closed != nil || err != nil {
-		return nil
-	}
-	return info
 }

@@ -19,8 +19,8 @@ const (
 	waitMax  = 5 * time.Second
 )
 
-// ErrBusy is the error of a request body for which there is no memory. The handler should ask the client to retry.
-var ErrBusy = errors.New("the node is overloaded: too many large requests are in progress; retry later")
+// ErrBusy is the error of a request body for which there is no memory or no time. The handler should ask the client to retry.
+var ErrBusy = errors.New("the node is overloaded: too many large or pipelined requests are in progress; retry later")
 
 // Uploads limits the memory for the bodies of publish requests. One caller may use three quarters of it, so a flood
 // waits in its own queue.

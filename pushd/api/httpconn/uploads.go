@@ -85,7 +85,7 @@ func (c *conn) fillFor(size int) error {
 	}
 }
 
-// busyBody is the body of a request that has no memory.
+// busyBody is the body of a request that is refused.
 type busyBody struct{}
 
 func (busyBody) Read([]byte) (int, error) { return 0, ErrBusy }

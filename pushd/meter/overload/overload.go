@@ -1,5 +1,6 @@
-// Package overload decides when to refuse work: a [Budget] for publishes, and a [Queue] for TLS handshakes. Without a
-// limit, an overloaded node spends all its time on work for callers that have given up.
+// Package overload decides when to refuse work: a [Budget] for publishes, a [Pipeline] for the unread requests of a
+// connection, and a [Queue] for TLS handshakes. Without a limit, an overloaded node spends all its time on work for
+// callers that have given up.
 package overload
 
 import (
