@@ -218,6 +218,7 @@ func call[T any](ctx context.Context, a *API, r request) (result T, _ error) {
 		return result, fmt.Errorf("%s %s: %w", req.Method, req.URL.Redacted(), err)
 	}
 	defer response.Body.Close()
+	defer io.CopyN(io.Discard, response.Body, 4<<10) // the connection is reused only after the end of the body
 	if response.StatusCode == http.StatusOK {
 		err = json.NewDecoder(response.Body).Decode(&result)
 		return result, err

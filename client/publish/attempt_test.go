@@ -11,7 +11,10 @@ import (
 )
 
 // slowHosts is a transport whose hosts take some time for the TCP handshake and for the response.
-type slowHosts map[string]struct{ connect, respond time.Duration }
+type slowHosts map[string]struct {
+	connect, respond time.Duration
+	kept             bool // a request with a body gets an open connection
+}
 
 func (s slowHosts) RoundTrip(r *http.Request) (*http.Response, error) {
 	wait := func(d time.Duration) error {
@@ -22,8 +25,12 @@ func (s slowHosts) RoundTrip(r *http.Request) (*http.Response, error) {
 		return context.Cause(r.Context())
 	}
 	trace := httptrace.ContextClientTrace(r.Context())
-	trace.ConnectStart("tcp", r.Host)
-	trace.ConnectDone("tcp", r.Host, wait(s[r.Host].connect))
+	if s[r.Host].kept && r.ContentLength > 0 {
+		trace.GotConn(httptrace.GotConnInfo{Reused: true})
+	} else {
+		trace.ConnectStart("tcp", r.Host)
+		trace.ConnectDone("tcp", r.Host, wait(s[r.Host].connect))
+	}
 	if err := wait(s[r.Host].respond); err != nil {
 		return nil, err
 	}
@@ -44,6 +51,8 @@ func TestConnectTimeout(t *testing.T) {
 	f("a host is gone", slowHosts{"a": {connect: time.Hour}}, 2*time.Second)
 	f("a slow network", slowHosts{"a": {connect: 5 * time.Second}, "b": {connect: 5 * time.Second}}, (2+4+5)*time.Second)
 	f("a slow response", slowHosts{"a": {respond: 10 * time.Second}}, 10*time.Second)
+	f("the host of a kept connection is gone", slowHosts{"a": {kept: true, connect: time.Hour, respond: time.Hour}}, 3*time.Second)
+	f("a slow response on a kept connection", slowHosts{"a": {kept: true, respond: 10 * time.Second}}, 10*time.Second)
 	f("no response", slowHosts{"a": {respond: time.Hour}}, 15*time.Second)
 }
 

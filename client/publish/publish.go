@@ -51,7 +51,7 @@ type Result struct {
 
 // Error is why a message was not sent.
 type Error struct {
-	Code    string // as in docs/protocol.md, or "unreachable": no node has taken it for 45 s
+	Code    string // as in docs/protocol.md, "unreachable": no node has taken it for 45 s, or "mismatch": a proxy has changed the request
 	Message string
 }
 
@@ -68,6 +68,7 @@ type Options struct {
 const (
 	unansweredMax = 10_000
 	batchMax      = 500              // messages in one request
+	batchBytes    = 200 << 10        // in one request; nginx allows 1 MiB by default
 	patience      = 45 * time.Second // nodes know an ID for a minute
 )
 
@@ -77,7 +78,10 @@ type Publisher struct {
 	options Options
 	name    string        // begins the IDs
 	room    chan struct{} // holds one per unanswered message
-	node    int           // that has answered last; of run alone
+
+	// Owned by run.
+	node     int // that has answered last
+	bytesMax int // of a request; less than batchBytes after a proxy has refused a request as too large
 
 	mu      sync.Mutex
 	made    int
@@ -87,6 +91,7 @@ type Publisher struct {
 
 type message struct {
 	line  []byte
+	id    string // as a node reports it
 	until time.Time
 	again bool // a node may have had it
 	store bool // its class is stored
@@ -99,7 +104,7 @@ func New(nodes []string, o Options) *Publisher {
 	if len(nodes) == 0 {
 		nodes = []string{""} // messages fail as for any invalid URL
 	}
-	return &Publisher{nodes: nodes, options: o, name: rand.Text()[:12], room: make(chan struct{}, unansweredMax)}
+	return &Publisher{nodes: nodes, options: o, bytesMax: batchBytes, name: rand.Text()[:12], room: make(chan struct{}, unansweredMax)}
 }
 
 // Send sends a message and returns what became of it. If ctx ends before that is known, the message may
@@ -138,7 +143,8 @@ func (p *Publisher) Queue(ctx context.Context, m Message, done func(Result, erro
 	if p.made++; m.ID == "" {
 		m.ID = fmt.Sprintf("%s:%d", p.name, p.made)
 	}
-	p.waiting = append(p.waiting, &message{line: encode(m, data), until: time.Now().Add(patience), store: m.Class == "stored", done: done})
+	id := string([]rune(m.ID)) // replaces invalid UTF-8, as json.Marshal does
+	p.waiting = append(p.waiting, &message{line: encode(m, data), id: id, until: time.Now().Add(patience), store: m.Class == "stored", done: done})
 	if p.idle == nil {
 		p.idle = make(chan struct{})
 		go p.run() // ends when nothing waits

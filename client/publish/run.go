@@ -1,8 +1,8 @@
 package publish
 
 import (
-	"bufio"
 	"bytes"
+	"context"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -68,7 +68,15 @@ func (p *Publisher) batch() []*message {
 		close(p.idle)
 		p.idle = nil
 	}
-	return slices.Clone(p.waiting[:min(len(p.waiting), batchMax)])
+	n := min(len(p.waiting), batchMax)
+	size := 0
+	for i, m := range p.waiting[:n] {
+		if size += len(m.line); size > p.bytesMax && i > 0 {
+			n = i
+			break
+		}
+	}
+	return slices.Clone(p.waiting[:n])
 }
 
 // giveUp tells those that have waited too long. A later try might come twice.
@@ -107,12 +115,13 @@ func (p *Publisher) settle(m *message, r Result, err error) {
 
 // post sends messages and settles those that are answered. An error is worth another try.
 func (p *Publisher) post(node string, batch []*message, failures int) error {
-	ctx, cancel := attemptContext(failures)
+	ctx, cancel := context.WithTimeout(context.Background(), attemptTimeout)
 	defer cancel()
 	var body bytes.Buffer
 	for _, m := range batch {
 		body.Write(m.line)
 	}
+	size := body.Len()
 	request, err := http.NewRequestWithContext(ctx, http.MethodPost, strings.TrimRight(node, "/")+"/v1/publish?results=each", &body)
 	if err != nil || p.options.Transport == nil && !isHTTP(request.URL) { // another transport may have its own schemes
 		return wrongURL{&Error{"unreachable", "invalid node URL: write it like http://127.0.0.1:7401"}}
@@ -124,7 +133,7 @@ func (p *Publisher) post(node string, batch []*message, failures int) error {
 		}
 		request.Header.Set("Authorization", "Bearer "+token)
 	}
-	response, err := (&http.Client{Transport: p.options.Transport}).Do(request)
+	response, err := send(&http.Client{Transport: p.options.Transport}, request, failures)
 	if err != nil {
 		return err
 	}
@@ -135,6 +144,11 @@ func (p *Publisher) post(node string, batch []*message, failures int) error {
 	err = refusal(response)
 	e, fromNode := errors.AsType[*Error](err)
 	switch status := response.StatusCode; {
+	case status == http.StatusRequestEntityTooLarge && len(batch) > 1:
+		p.bytesMax = size / 2
+		return nil
+	case status == http.StatusRequestEntityTooLarge && !fromNode:
+		e = &Error{"oversize", "a proxy rejected the message as too large"}
 	case !fromNode || status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable:
 		return err
 	case status == http.StatusNotFound || status == http.StatusMethodNotAllowed:
@@ -153,65 +167,4 @@ func refusal(response *http.Response) error {
 		return fmt.Errorf("unexpected response %s: not from pushd; check the URL and any proxy", response.Status)
 	}
 	return &Error{body.Code, body.Error}
-}
-
-// answers reads what became of each message. It returns an error if some were not answered.
-func (p *Publisher) answers(r io.Reader, batch []*message) error {
-	why := errors.New("the response ended unexpectedly")
-	left := len(batch)
-	in := bufio.NewReader(r)
-	for {
-		text, err := in.ReadBytes('\n')
-		if err != nil {
-			break // a line without its end is none
-		}
-		var a struct {
-			Result
-			Line        int
-			Code, Error string
-		}
-		if err := json.Unmarshal(text, &a); err != nil {
-			return fmt.Errorf("received an invalid response: %w", err)
-		}
-		switch {
-		case a.Line < 1 || a.Line > len(batch):
-			if a.Error != "" {
-				why = errors.New(a.Error)
-			}
-		case a.Code != "":
-			left--
-			p.settle(batch[a.Line-1], Result{}, &Error{a.Code, a.Error})
-		case a.Dropped["draining"]+a.Dropped["store"] > 0:
-			why = errors.New("the node is shutting down or cannot store the message") // who had it does not get it again
-		case a.Pending > 0 && batch[a.Line-1].store:
-			why = errors.New("the store has not confirmed the message")
-		default:
-			left--
-			m := batch[a.Line-1]
-			r := arrived(a.Result, m.again)
-			// A duplicate says nothing about the first message with its ID.
-			r.NotStored = m.store && r.Stored == 0 && r.Dropped["duplicate"] == 0
-			p.settle(m, r, nil)
-		}
-	}
-	if left > 0 {
-		return why
-	}
-	return nil
-}
-
-// arrived counts what a node calls a duplicate of an earlier try as delivered or stored by that.
-func arrived(r Result, again bool) Result {
-	if again {
-		if r.Seq != 0 {
-			r.Stored += r.Dropped["duplicate"]
-		} else {
-			r.Delivered += r.Dropped["duplicate"]
-		}
-		delete(r.Dropped, "duplicate")
-	}
-	if len(r.Dropped) == 0 {
-		r.Dropped = nil
-	}
-	return r
 }

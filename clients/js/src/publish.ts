@@ -55,7 +55,8 @@ export interface Options {
 export interface Publisher {
   /**
    * Sends a message after all earlier ones. Rejects with the node's `code` if the node refuses the message,
-   * `unreachable` if no node accepted the message within 45 s, `busy` if 10,000 are unanswered, and `bad_json` if it is not JSON.
+   * `unreachable` if no node accepted the message within 45 s, `busy` if 10,000 are unanswered, `bad_json` if it is not JSON,
+   * and `mismatch` if a proxy has changed the request.
    */
   readonly send: (message: Message) => Promise<Result>;
   /** Resolves when at most so many messages are unanswered: before the end, or before the next of very many. */
@@ -65,10 +66,15 @@ export interface Publisher {
 const invalid = /^[\w.-]+:\d+\/*$|^wss?:|,https?:/; // without a scheme, for WebSockets, or several in one string
 const most = 10_000; // messages unanswered
 const atOnce = 500; // in one request
+const bytesAtOnce = 200 << 10; // in one request; nginx allows 1 MiB by default
 const patienceMs = 45_000; // nodes know an id for a minute
+const mismatch = "the node's results belong to other messages, so a proxy has changed the request, and the message may have arrived damaged: " +
+  "upgrade the nodes to a release after 0.5.0";
 
 interface Waiting {
   line: string;
+  bytes: number; // at least those of the line
+  id: string;
   until: number;
   again: boolean; // a node may have had it
   store: boolean; // its class is stored
@@ -95,7 +101,7 @@ class Sender {
   readonly #waiting = new Set<Waiting>();
   readonly #flushing = new Set<{ atMost: number; resolve: () => void }>();
   readonly #name = uniqueName();
-  #atOnce = atOnce; // less after a proxy has refused a request as too large
+  #bytesAtOnce = bytesAtOnce; // less after a proxy has refused a request as too large
   #sent = 0;
   #node = 0;
   #wrongAddresses = 0; // in a row
@@ -106,14 +112,15 @@ class Sender {
   async send(message: Message): Promise<Result> {
     if (this.#waiting.size >= most) throw failure("busy", `${most} messages are awaiting a response: await flush(${most / 2}) before you publish more`);
     if (!this.nodes.length) throw failure("unreachable", "the publisher needs at least one address that starts with http:// or https://");
+    const id = message.id ?? `${this.#name}:${++this.#sent}`;
     let line: string;
     try {
-      line = JSON.stringify({ ...message, id: message.id ?? `${this.#name}:${++this.#sent}` }) + "\n";
+      line = JSON.stringify({ ...message, id }) + "\n";
     } catch (error) {
       throw failure("bad_json", `cannot serialize the message as JSON: ${error}`);
     }
     return new Promise((resolve, reject) => {
-      this.#waiting.add({ line, until: Date.now() + patienceMs, again: false, store: message.class === "stored", resolve, reject });
+      this.#waiting.add({ line, bytes: bytesOf(line), id, until: Date.now() + patienceMs, again: false, store: message.class === "stored", resolve, reject });
       if (!this.#running) void this.#run();
     });
   }
@@ -127,7 +134,7 @@ class Sender {
     this.#running = true;
     await Promise.resolve(); // what is sent at once goes together
     for (let tries = 0; this.#waiting.size;) {
-      const batch = [...this.#waiting].slice(0, this.#atOnce);
+      const batch = this.#batch();
       try {
         await withTimeout(patienceMs / 3, signal => this.#post(batch, signal));
         tries = 0;
@@ -145,6 +152,18 @@ class Sender {
     this.#running = false;
   }
 
+  /** The first waiting messages that fit into a request, and at least one. */
+  #batch(): Waiting[] {
+    const batch: Waiting[] = [];
+    let bytes = 0;
+    for (const message of this.#waiting) {
+      bytes += message.bytes;
+      if (batch.length === atOnce || batch.length && bytes > this.#bytesAtOnce) break;
+      batch.push(message);
+    }
+    return batch;
+  }
+
   /** Throws what is worth another try. */
   async #post(batch: Waiting[], signal: AbortSignal): Promise<void> {
     const { token, fetch = globalThis.fetch } = this.options;
@@ -160,23 +179,44 @@ class Sender {
       return;
     }
     this.#wrongAddresses = 0;
-    let end = "the response ended unexpectedly";
+    await this.#readResults(batch, answer);
+  }
+
+  /** A refusal has no id, so it counts only when a later id, or the number of results, shows that no line was lost. */
+  async #readResults(batch: Waiting[], answer: Response): Promise<void> {
+    const unchecked: [Waiting, Answer][] = [];
+    let end = "the response ended unexpectedly", received = 0;
     await eachLine(answer, text => {
-      const { line, id, code, error, ...result } = JSON.parse(text) as Answer;
-      const message = line ? batch[line - 1] : undefined;
-      if (result.dropped?.["store"] ?? result.dropped?.["draining"]) end = "the node is shutting down or cannot store the message"; // who had it does not get it again
-      else if (message?.store && result.pending) end = "the store has not confirmed the message";
-      else if (message) this.#settle(message, code ? failure(code, String(error)) : markNotStored(arrived(result, message.again), message));
-      else end = error ?? end;
+      const { line, id, ...result } = JSON.parse(text) as Answer;
+      if (!line) {
+        end = result.error ?? end;
+        return;
+      }
+      const message = batch[received++];
+      if (!message || line !== received || id && !sameId(id, message.id)) {
+        // A retry would be confirmed as a duplicate of the damaged message.
+        for (const each of batch) this.#settle(each, failure("mismatch", mismatch));
+        return;
+      }
+      unchecked.push([message, result]);
+      if (id || received === batch.length) for (const checked of unchecked.splice(0)) end = this.#apply(...checked) ?? end;
     });
     if (batch.some(message => this.#waiting.has(message))) throw new Error(end);
+  }
+
+  /** Settles a message with its result, or returns the reason to send it again. */
+  #apply(message: Waiting, { code, error, ...result }: Answer): string | undefined {
+    if (result.dropped?.["store"] ?? result.dropped?.["draining"]) return "the node is shutting down or cannot store the message"; // no recipient gets it twice
+    if (message.store && result.pending) return "the store has not confirmed the message";
+    this.#settle(message, code ? failure(code, String(error)) : markNotStored(arrived(result, message.again), message));
+    return undefined;
   }
 
   /** Rejects the messages if the refusal is final, and throws if another attempt may work. */
   async #refused(batch: Waiting[], answer: Response): Promise<void> {
     const { status } = answer;
     if (status === 413 && batch.length > 1) {
-      this.#atOnce = batch.length >> 1;
+      this.#bytesAtOnce = batch.reduce((sum, message) => sum + message.bytes, 0) / 2;
       return;
     }
     const refused = await refusal(answer) ?? (status === 413 ? { code: "oversize", error: "a proxy rejected the message as too large" } : undefined);
@@ -199,6 +239,12 @@ class Sender {
     }
   }
 }
+
+/** At least the length in UTF-8, where a code unit takes up to three bytes. */
+const bytesOf = (text: string): number => text.length + 2 * text.replace(/[ -~]+/g, "").length;
+
+/** A node reports a lone surrogate as U+FFFD. */
+const sameId = (reported: string, sent: string): boolean => reported === sent || reported === sent.replace(/[\ud800-\udfff]/gu, "\ufffd");
 
 /** Rejects after so long, even if the work ignores its signal, as a function for tokens may. */
 async function withTimeout(ms: number, work: (signal: AbortSignal) => Promise<void>): Promise<void> {

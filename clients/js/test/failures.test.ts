@@ -48,7 +48,10 @@ test("a stored message that the store has not confirmed is sent again", inWorld(
 }));
 
 test("the publisher splits a request that a proxy finds too large", async () => {
-  const fetch = (_: unknown, init?: RequestInit): Promise<Response> => (init!.body as string).length > 100 ? respond(413, "")() : respond(200, { line: 1, delivered: 1 })();
+  const fetch = (_: unknown, init?: RequestInit): Promise<Response> => {
+    const body = init!.body as string;
+    return body.length > 100 ? respond(413, "")() : Promise.resolve(new Response(body.match(/\n/g)!.map((_, i) => `{"line":${i + 1},"delivered":1}\n`).join("")));
+  };
   const push = publisher("http://node", { fetch });
   const codes = await Promise.all([1, 2, "x".repeat(100), 3].map(data => codeOf(push.send({ user: "ann", data }))));
   assert.deepEqual(codes, ["resolved", "resolved", "oversize", "resolved"]);

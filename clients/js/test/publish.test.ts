@@ -1,11 +1,15 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { createServer } from "node:http";
-import type { AddressInfo } from "node:net";
+import { createConnection, createServer as createTcpServer, type AddressInfo } from "node:net";
+import { pipeline } from "node:stream";
 import { test } from "node:test";
 import { connect } from "../src/index.js";
 import { publisher } from "../src/publish.js";
 import { needsNode, Pushd, until, Wire } from "./pushd.js";
 import { seeded } from "./world.js";
+
+const codeOf = (error: unknown): string => (error as { code: string }).code;
 
 test("what became of each message", needsNode, async t => {
   const node = await Pushd.start(t);
@@ -100,4 +104,59 @@ test("the result says that a stored message was not stored", async () => {
   assert.deepEqual(await send('"delivered":1', false), { delivered: 1 });
   assert.equal((await send('"stored":1,"seq":7', true)).notStored, undefined);
   assert.equal((await send('"dropped":{"duplicate":1}', true)).notStored, undefined);
+});
+
+test("sequential sends share their connections", needsNode, async t => {
+  const node = await Pushd.start(t);
+  const [host, port] = node.private.split(":");
+  let connections = 0;
+  const counter = createTcpServer(near => {
+    connections++;
+    const far = createConnection(Number(port), host);
+    pipeline(near, far, near, () => { /* either side has closed */ });
+    t.after(() => near.destroy());
+  });
+  await once(counter.listen(0, "127.0.0.1"), "listening");
+  t.after(() => { counter.close(); });
+  const push = publisher(`http://127.0.0.1:${(counter.address() as AddressInfo).port}`);
+  for (let n = 0; n < 100; n++) await push.send({ user: "ann", data: n, id: `${n} <é😀\u2028` });
+  assert.ok(connections <= 3, `${connections} connections`);
+  const lone = await push.send({ user: "ann", data: 0, id: "a\ud800b" }).then(() => "ok", codeOf);
+  assert.notEqual(lone, "mismatch");
+});
+
+test("batches are limited by bytes", async () => {
+  for (const [limit, refusalsMax] of [[1 << 20, 1], [16 << 10, 6]] as const) {
+    const arrived: string[] = [];
+    let refusals = 0;
+    const fetch = (_: unknown, init?: RequestInit) => {
+      const body = init!.body as string;
+      if (Buffer.byteLength(body) > limit) return Promise.resolve(new Response("too large", { status: 413, statusText: String(++refusals) }));
+      const ids = body.trimEnd().split("\n").map(line => (JSON.parse(line) as { id: string }).id);
+      arrived.push(...ids);
+      return Promise.resolve(new Response(ids.map((id, i) => JSON.stringify({ line: i + 1, id, delivered: 1 }) + "\n").join("")));
+    };
+    const push = publisher("http://node", { fetch }), ids = Array.from({ length: 500 }, (_, n) => String(n));
+    const sent = ids.map(id => push.send({ user: "ann", id, data: "€".repeat(1300) }));
+    await assert.rejects(push.send({ user: "ann", data: "x".repeat(limit) }), { code: "oversize" });
+    await Promise.all(sent);
+    assert.deepEqual(arrived, ids);
+    assert.ok(refusals <= refusalsMax, `${refusals} refusals`);
+  }
+});
+
+test("results must belong to their messages", async () => {
+  const f = async (first: object[], want: string) => {
+    const responses = [first, [{ line: 1, id: "b" }, { line: 2, id: "c" }]];
+    const push = publisher("http://node", { fetch: () => Promise.resolve(new Response(responses.shift()!.map(line => JSON.stringify(line) + "\n").join(""))) });
+    const outcomes = await Promise.all(["a", "b", "c"].map(id => push.send({ user: "ann", data: 1, id }).then(() => "ok", codeOf)));
+    assert.equal(outcomes.join(" "), want, JSON.stringify(first));
+  };
+  const a = { line: 1, id: "a" }, c = { line: 3, id: "c" }, refusal = { line: 2, code: "bad_json", error: "no" };
+  await f([a, { line: 2, id: "b" }, c], "ok ok ok");
+  await f([a, refusal, c], "ok bad_json ok");
+  await f([a, { line: 2, id: "c" }], "ok mismatch mismatch");
+  await f([a, refusal, { line: 3, id: "d" }], "ok mismatch mismatch");
+  await f([a, c], "ok mismatch mismatch");
+  await f([a, refusal, { done: true, error: "the body ended early" }], "ok ok ok"); // two lines had become one
 });
