@@ -27,6 +27,13 @@ const page = `<!doctype html><link rel="icon" href="data:,">
   open("stream", { WebSocket: false });
 </script>`;
 
+const fallbackPage = `<!doctype html><link rel="icon" href="data:,">
+<script type="module">
+  import { connect } from "/index.js";
+  await fetch("/login");
+  connect("/connect", { WebSocket: false, onMessage: m => tell(m.data), onState: tell });
+</script>`;
+
 /** Runs nginx with the example, in which it replaces some texts. */
 function startNginx(t: TestContext, replacements: Record<string, string>): void {
   const dir = mkdtempSync(join(tmpdir(), "nginx-"));
@@ -48,12 +55,13 @@ function startNginx(t: TestContext, replacements: Record<string, string>): void 
   });
 }
 
-test("a cookie page behind nginx outlasts three tokens and a restart of the node", { ...needsNode, ...needsBrowser, ...needsNginx }, async t => {
+/** Runs the application, a node and nginx, and returns them with a browser. */
+async function startSite(t: TestContext, html: string, tokenSeconds: number) {
   const site = createServer((request, response) => {
-    if (request.url === "/login") response.setHeader("set-cookie", `push=${sign("ann", lifetime)}; HttpOnly; Secure; SameSite=Strict`);
+    if (request.url === "/login") response.setHeader("set-cookie", `push=${sign("ann", tokenSeconds)}; HttpOnly; Secure; SameSite=Strict`);
     const script = request.url === "/index.js";
     response.writeHead(200, { "content-type": script ? "text/javascript" : "text/html", "cache-control": "no-store" });
-    response.end(script ? readFileSync("dist/index.js") : page);
+    response.end(script ? readFileSync("dist/index.js") : html);
   });
   await once(site.listen(0, "127.0.0.1"), "listening");
   t.after(() => { site.close(); site.closeAllConnections(); });
@@ -63,6 +71,28 @@ test("a cookie page behind nginx outlasts three tokens and a restart of the node
   startNginx(t, { "listen 443": `listen ${front}`, "127.0.0.1:7400": listen, "127.0.0.1:3000": `127.0.0.1:${(site.address() as AddressInfo).port}` });
   const browser = await openBrowser({ acceptInsecureCerts: true });
   t.after(() => browser.close());
+  return { origin, node, browser };
+}
+
+const needsAll = { ...needsNode, ...needsBrowser, ...needsNginx };
+
+test("the site still loads while seven tabs use the HTTP fallback", needsAll, async t => {
+  const { origin, node, browser } = await startSite(t, fallbackPage, 600);
+  const tabs: unknown[][] = [];
+  for (let n = 1; n <= 7; n++) { // a browser opens six HTTP/1.1 connections to a site
+    const tab = await browser.newPage(), told: unknown[] = [];
+    tabs.push(told);
+    await tab.exposeFunction("tell", (what: unknown) => { told.push(what); });
+    if (n === 1) await until("the page", () => tab.goto(origin).catch(() => undefined));
+    else await tab.goto(origin);
+    await until(`tab ${n} is connected`, () => told.includes("open"));
+  }
+  await node.api("POST", "send", { user: "ann", data: "hello" });
+  await until("the message in every tab", () => tabs.every(told => told.includes("hello")));
+});
+
+test("a cookie page behind nginx outlasts three tokens and a restart of the node", needsAll, async t => {
+  const { origin, node, browser } = await startSite(t, page, lifetime);
   const tab = await browser.newPage(), told: Record<string, unknown[]> = { refreshing: [], socket: [], stream: [] };
   await tab.exposeFunction("tell", (name: string, what: unknown) => { told[name]!.push(what); });
   await until("the page", () => tab.goto(origin).catch(() => undefined));
