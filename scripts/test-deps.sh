@@ -106,6 +106,18 @@ if [ ! -x $tools/servers/usr/sbin/mosquitto ]; then
 	rm -rf "$dir"
 fi
 
+# Caddy, for the test of publishing through proxies. Its package would start a service.
+if [ ! -x $tools/caddy/usr/bin/caddy ]; then
+	dir=$(mktemp -d)
+	chmod 755 "$dir"
+	if (cd "$dir" && apt-get download -q caddy && dpkg-deb -x ./*.deb .) >"$dir/log" 2>&1; then
+		mkdir -p $tools/caddy && cp -r "$dir/usr" $tools/caddy/ && say "unpacked Caddy into $tools/caddy"
+	else
+		lack "no Caddy from apt-get; tests that need it skip"
+	fi
+	rm -rf "$dir"
+fi
+
 # The libraries of examples/phone. They are unpacked, because OkHttp's package
 # depends on a large TLS provider that the tests do not use.
 if [ ! -f $tools/java/usr/share/java/okhttp.jar ]; then
@@ -142,6 +154,7 @@ if ! command -v helm >/dev/null 2>&1 && [ ! -x $tools/usr/bin/helm ]; then
 		CGO_ENABLED=0 GOBIN=$PWD/$tools/usr/bin go install -trimpath helm.sh/helm/v4/cmd/helm@v4.3.2 || lack "could not build Helm; tests that need it skip"
 	fi
 fi
+[ -x $tools/traefik/bin/traefik ] || conda $tools/traefik traefik
 # containerd is unpacked, because its package would start a service.
 if [ "${1:-}" = cluster ] && [ ! -x $tools/cluster/bin/containerd ]; then
 	dir=$(mktemp -d)

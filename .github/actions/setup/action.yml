@@ -1,5 +1,5 @@
 name: Set up the tests
-description: Installs Node.js in the Go container, and restores the caches of Go and of the earlier releases.
+description: Installs Node.js and micromamba in the Go container, and restores the caches of Go and of the earlier releases.
 inputs:
   cache:
     description: The name of the job's cache.
@@ -10,6 +10,9 @@ runs:
     - uses: actions/setup-node@v4
       with:
         node-version: 22
+    - uses: mamba-org/setup-micromamba@v2 # scripts/test-deps.sh gets Traefik from conda-forge
+      with:
+        init-shell: none
     - run: git config --global --add safe.directory "$PWD"
       shell: sh
     - uses: actions/cache@v4
