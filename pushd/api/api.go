@@ -23,11 +23,16 @@ type Server struct {
 	broker   *broker.Broker
 	buffers  buffers
 	messages sync.Pool  // of *message.Message
+	batches  sync.Pool  // of *batch
 	summing  sync.Mutex // held by sumInbox, to limit its memory
 }
 
 // New returns the API of a broker.
 func New(b *broker.Broker) *Server {
-	return &Server{broker: b, buffers: buffers{max: max(b.Messages.Max()/8, 4<<20)},
-		messages: sync.Pool{New: func() any { return new(message.Message) }}}
+	return &Server{
+		broker:   b,
+		buffers:  buffers{max: max(b.Messages.Max()/8, 4<<20)},
+		messages: sync.Pool{New: func() any { return new(message.Message) }},
+		batches:  sync.Pool{New: func() any { return new(batch) }},
+	}
 }

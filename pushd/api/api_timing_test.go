@@ -131,11 +131,16 @@ func BenchmarkStreamTCP(b *testing.B) {
 }
 
 // One iteration is a POST /v1/send on a kept connection, without the kernel's part.
-func BenchmarkSend(b *testing.B) {
+func BenchmarkSend(b *testing.B) { benchmarkRequest(b, "/v1/send") }
+
+// BenchmarkBatchOfOne is BenchmarkSend with the request of the publisher libraries.
+func BenchmarkBatchOfOne(b *testing.B) { benchmarkRequest(b, "/v1/publish?results=each") }
+
+func benchmarkRequest(b *testing.B, target string) {
 	r := newRig(b)
 	r.FakeLoops.Quiet = true
 	body := lineFor("bob", 200)
-	c := &oneConn{left: b.N, closed: make(chan struct{}), request: fmt.Appendf(nil, "POST /v1/send HTTP/1.1\r\nHost: gw-1:7401\r\nUser-Agent: shop\r\n"+
+	c := &oneConn{left: b.N, closed: make(chan struct{}), request: fmt.Appendf(nil, "POST "+target+" HTTP/1.1\r\nHost: gw-1:7401\r\nUser-Agent: shop\r\n"+
 		"Content-Type: application/json\r\nContent-Length: %d\r\n\r\n%s", len(body), body)}
 	s := httpconn.New(&http.Server{Handler: browser.Keep(r.mux, nil, nil)}, func(string) bool { return true })
 	defer s.Shutdown(b.Context())
@@ -161,7 +166,8 @@ func (c *oneConn) Read(b []byte) (int, error) {
 	return copy(b, c.request), nil
 }
 
-func (*oneConn) Write(b []byte) (int, error)     { return len(b), nil }
-func (*oneConn) SetReadDeadline(time.Time) error { return nil }
-func (*oneConn) RemoteAddr() net.Addr            { return &net.TCPAddr{} }
-func (c *oneConn) Close() error                  { close(c.closed); return nil }
+func (*oneConn) Write(b []byte) (int, error)      { return len(b), nil }
+func (*oneConn) SetReadDeadline(time.Time) error  { return nil }
+func (*oneConn) SetWriteDeadline(time.Time) error { return nil }
+func (*oneConn) RemoteAddr() net.Addr             { return &net.TCPAddr{} }
+func (c *oneConn) Close() error                   { close(c.closed); return nil }

@@ -1,19 +1,14 @@
 package api
 
 import (
-	"bytes"
-	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net/http"
-	"os"
 	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
-	"github.com/pushfleet/pushfleet/pushd/api/httpconn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
@@ -86,62 +81,4 @@ func skipBody(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	_, _ = io.Copy(io.Discard, r.Body) // after an error, net/http closes the connection
-}
-
-// serveBatch reads the whole body before it publishes, and keeps the connection.
-func (p *Server) serveBatch(w http.ResponseWriter, r *http.Request, o publishOptions) {
-	body, err := io.ReadAll(r.Body)
-	if errors.Is(err, httpconn.ErrBusy) {
-		refuseBody(w, err, 0)
-		return
-	}
-	if direct, ok := w.(*httpconn.Response); ok {
-		p.repeatBatches(direct, r, o)
-	}
-	p.publishBatch(r.Context(), w, o, body, err)
-}
-
-// repeatBatches is like repeatSends.
-func (p *Server) repeatBatches(w *httpconn.Response, r *http.Request, o publishOptions) {
-	defaultWait := r.URL.Query().Get("wait") == ""
-	repeat(w, r, func(ctx context.Context, body []byte) bool {
-		if defaultWait {
-			o.wait = p.broker.Knobs.Wait.Get()
-		}
-		p.publishBatch(ctx, w, o, body, nil)
-		return true
-	})
-}
-
-// publishBatch publishes the lines of a body. If the body is incomplete, cut is the reason.
-func (p *Server) publishBatch(ctx context.Context, w http.ResponseWriter, o publishOptions, body []byte, cut error) {
-	s, err := p.openStream(ctx, o)
-	if err != nil {
-		refusePublish(w, err)
-		return
-	}
-	defer s.out.Close()
-	s.in = &batchBody{s: s, rest: *bytes.NewReader(body), cut: cut}
-	s.buf = make([]byte, min(len(body)+1, s.lineMax+readSize))
-	s.results = newResults(newBatchResponse(w), s.out.Receipt, o)
-	s.finish(s.run())
-}
-
-// batchBody is a body in memory. Like a socket, it is interrupted by a drain and by the end of the token.
-type batchBody struct {
-	s    *stream
-	rest bytes.Reader
-	cut  error
-}
-
-func (b *batchBody) Read(p []byte) (int, error) {
-	switch {
-	case b.rest.Len() == 0 && errors.Is(b.cut, os.ErrDeadlineExceeded):
-		return 0, io.ErrUnexpectedEOF // the publisher has stalled; the timeout would be taken for a drain
-	case b.rest.Len() == 0 && b.cut != nil:
-		return 0, b.cut
-	case b.rest.Len() > 0 && (b.s.p.broker.Draining() || b.s.grant.Err() != nil):
-		return 0, os.ErrDeadlineExceeded
-	}
-	return b.rest.Read(p)
 }

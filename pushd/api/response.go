@@ -29,10 +29,10 @@ type batchResponse struct {
 	failed bool
 }
 
-func newBatchResponse(w http.ResponseWriter) *batchResponse {
+func newBatchResponse(w http.ResponseWriter) batchResponse {
 	h := w.Header()
 	h["Content-Type"], h["Cache-Control"] = asLines, notStored
-	return &batchResponse{w: w}
+	return batchResponse{w: w}
 }
 
 func (b *batchResponse) write(lines []byte) {

@@ -3,6 +3,8 @@ package api
 import (
 	"encoding/json"
 	"fmt"
+	"strconv"
+	"strings"
 	"sync"
 	"time"
 
@@ -206,12 +208,38 @@ func refused(line uint64, why error) pushdapi.PublishResult {
 	return pushdapi.PublishResult{Line: line, Code: codeOf(why), Error: why.Error()}
 }
 
+// appendResult appends the line of a result. It writes the usual results itself, because encoding/json costs more
+// than publishing a message.
 func appendResult(dst []byte, r pushdapi.PublishResult) []byte {
-	b, err := json.Marshal(&r)
-	if err != nil { // its fields are plain
-		panic(err)
+	if r.Code != "" || r.Error != "" || r.Dropped != nil || r.Stored|r.Seq|r.Kept|r.Pending != 0 || strings.ContainsFunc(r.ID, needsEscape) {
+		b, err := json.Marshal(r)
+		if err != nil { // its fields are plain
+			panic(err)
+		}
+		return append(append(dst, b...), '\n')
 	}
-	return append(append(dst, b...), '\n')
+	dst = append(dst, '{')
+	dst = appendCount(dst, `"lines":`, r.Lines)
+	dst = appendCount(dst, `"line":`, r.Line)
+	if r.ID != "" {
+		dst = append(append(append(dst, `"id":"`...), r.ID...), `",`...)
+	}
+	dst = append(strconv.AppendUint(append(dst, `"delivered":`...), r.Delivered, 10), ',')
+	dst = appendCount(dst, `"absent":`, r.Absent)
+	if r.Done {
+		dst = append(dst, `"done":true,`...)
+	}
+	return append(dst[:len(dst)-1], "}\n"...)
+}
+
+func needsEscape(c rune) bool { return c < ' ' || c > '~' || strings.ContainsRune(`"\<>&`, c) }
+
+// appendCount appends a field and a comma, unless the count is 0.
+func appendCount(dst []byte, key string, n uint64) []byte {
+	if n == 0 {
+		return dst
+	}
+	return append(strconv.AppendUint(append(dst, key...), n, 10), ',')
 }
 
 // oversize is the error of a line that is too long to be read.

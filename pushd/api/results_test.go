@@ -2,13 +2,16 @@ package api
 
 import (
 	"bufio"
+	"encoding/json"
 	"net"
 	"net/http/httputil"
+	"reflect"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
 )
@@ -66,4 +69,33 @@ func TestResultsRest(t *testing.T) {
 			t.Errorf("last result %q", got)
 		}
 	})
+}
+
+// Reflection finds the fields, so that appendResult cannot forget a new one.
+func TestResultsAreEncodedAsByPackageJSON(t *testing.T) {
+	f := func(r pushdapi.PublishResult) {
+		t.Helper()
+		if want, _ := json.Marshal(r); string(appendResult(nil, r)) != string(want)+"\n" {
+			t.Errorf("got %s, want %s", appendResult(nil, r), want)
+		}
+	}
+	for _, field := range reflect.VisibleFields(reflect.TypeFor[pushdapi.PublishResult]()) {
+		var r pushdapi.PublishResult
+		switch v := reflect.ValueOf(&r).Elem().FieldByIndex(field.Index); v.Kind() {
+		case reflect.Struct: // embedded
+		case reflect.String:
+			v.SetString("a")
+		case reflect.Bool:
+			v.SetBool(true)
+		case reflect.Map:
+			v.Set(reflect.ValueOf(map[string]uint64{"overflow": 1}))
+		default:
+			v.SetUint(7)
+		}
+		f(r)
+	}
+	f(pushdapi.PublishResult{Lines: 1, Line: 2, ID: "a", Done: true, Result: pushdapi.Result{Delivered: 3, Absent: 4}})
+	for c := range rune(300) {
+		f(pushdapi.PublishResult{ID: string(c)})
+	}
 }

@@ -56,20 +56,18 @@ type stream struct {
 	line    uint64 // number of the line at the start of buf
 }
 
-// openStream returns a stream that still needs its input, its buffer and its results. The caller must close s.out.
-func (p *Server) openStream(ctx context.Context, o publishOptions) (*stream, error) {
-	out, err := p.broker.OpenStream(callerOf(ctx), !o.each)
-	if err != nil {
-		return nil, err
-	}
-	return &stream{p: p, grant: access.From(ctx), meter: traffic.From(ctx), wait: o.wait, out: out,
-		lineMax: int(p.broker.Knobs.MessageBytes.Get()) + lineExtra}, nil
+// open prepares a stream, except for its input, its buffer and its results. The caller must close s.out.
+func (s *stream) open(ctx context.Context, p *Server, o publishOptions) (err error) {
+	*s = stream{p: p, grant: access.From(ctx), meter: traffic.From(ctx), wait: o.wait, lineMax: int(p.broker.Knobs.MessageBytes.Get()) + lineExtra}
+	s.out, err = p.broker.OpenStream(broker.Caller{Token: tokenName(s.grant), Meter: s.meter}, !o.each)
+	return err
 }
 
 // serveStream publishes lines as they arrive. It takes the connection over from net/http, so that it can be read with
 // raw calls while results are written.
 func (p *Server) serveStream(w http.ResponseWriter, r *http.Request, o publishOptions) {
-	s, err := p.openStream(r.Context(), o)
+	s := new(stream)
+	err := s.open(r.Context(), p, o)
 	if err != nil {
 		skipBody(w, r)
 		refusePublish(w, err)
@@ -92,18 +90,34 @@ func (p *Server) serveStream(w http.ResponseWriter, r *http.Request, o publishOp
 	defer context.AfterFunc(r.Context(), func() { _ = conn.SetReadDeadline(time.Now()) })()
 	s.in, s.buf = body(in, r), make([]byte, s.lineMax+readSize)
 	out := newStreamResponse(conn, r.ProtoAtLeast(1, 1))
-	if r.ProtoAtLeast(1, 1) && strings.EqualFold(r.Header.Get("Expect"), "100-continue") {
+	continued := r.ProtoAtLeast(1, 1) && len(early) == 0 && strings.EqualFold(r.Header.Get("Expect"), "100-continue")
+	if continued {
 		out.raw([]byte("HTTP/1.1 100 Continue\r\n\r\n")) // an interim response makes no proxy discard the body
 	}
 	if o.live {
-		out.begin()
-		s.results = newResults(out, s.out.Receipt, o)
-		s.finish(s.run())
+		s.runLive(out, o, continued)
 	} else {
 		s.runHeld(out, o)
 	}
 	s.out.Receipt.Close() // lingering needs none
 	linger(conn)
+}
+
+// runLive responds while it reads. HAProxy 2.6 ends a response whose head arrives together with 100 Continue, so in
+// that case the head waits for the first result, or for a second.
+func (s *stream) runLive(out *streamResponse, o publishOptions, continued bool) {
+	s.results = newResults(out, s.out.Receipt, o)
+	begin := func() {
+		s.results.writing.Lock()
+		defer s.results.writing.Unlock()
+		out.begin()
+	}
+	if continued {
+		defer time.AfterFunc(time.Second, begin).Stop()
+	} else {
+		begin()
+	}
+	s.finish(s.run())
 }
 
 // runHeld responds after the last line that it publishes.

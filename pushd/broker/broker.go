@@ -122,7 +122,7 @@ type Broker struct {
 	rates    rates
 	streams  map[*Stream]struct{}
 	running  sync.WaitGroup // streams
-	pool     sync.Pool      // of *intake, for Publish
+	pool     sync.Pool      // of *intake
 }
 
 // New returns a Broker.

@@ -44,11 +44,13 @@ func (p *Broker) OpenStream(c Caller, lazy bool) (*Stream, error) {
 	if int64(len(p.streams)) >= p.Knobs.Streams.Get() {
 		return nil, ErrStreams
 	}
-	s := &Stream{Receipt: p.Receipts.Open(), in: p.newIntake(c)}
+	s := &Stream{Receipt: p.Receipts.Open()}
 	if s.Receipt == nil {
 		return nil, ErrBusy
 	}
-	s.in.forwarded.patient = lazy
+	s.in = p.pool.Get().(*intake)
+	s.in.setCaller(c)
+	s.in.forwarded.patient, s.in.sole = lazy, false
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	p.streams[s] = struct{}{}
 	p.running.Add(1)
@@ -171,6 +173,8 @@ func (s *Stream) Close() {
 	p.mu.Lock()
 	delete(p.streams, s)
 	p.mu.Unlock()
+	s.in.forwarded.patient = false
+	p.pool.Put(s.in)
 	p.running.Done()
 }
 
