@@ -53,7 +53,7 @@ func build(dir string) (string, error) {
 }
 
 // tool returns the path of a program, or skips the test.
-func tool(t *testing.T, name string) string {
+func tool(t testing.TB, name string) string {
 	t.Helper()
 	path, err := exec.LookPath(name)
 	if err != nil {
