@@ -47,20 +47,20 @@ func (p *Server) servePublish(w http.ResponseWriter, r *http.Request) {
 }
 
 func (p *Server) publishOptionsOf(r *http.Request) (o publishOptions, err error) {
-	invalid := func(code, message string) error {
-		return &pushdapi.Error{Status: http.StatusBadRequest, Code: code, Message: message}
-	}
 	o.wait, err = p.waitFor(r)
 	if err != nil {
-		return o, invalid("bad_wait", err.Error())
+		return o, &pushdapi.Error{Status: http.StatusBadRequest, Code: "bad_wait",
+			Message: err.Error()}
 	}
 	query := r.URL.Query()
 	results, live := query.Get("results"), query.Get("live")
 	switch {
 	case results != "" && results != "each" && results != "refused":
-		return o, invalid("bad_results", fmt.Sprintf("results=%.40s: use each or refused, or omit the parameter to get only counts", results))
+		return o, &pushdapi.Error{Status: http.StatusBadRequest, Code: "bad_results",
+			Message: fmt.Sprintf("results=%.40s: use each or refused, or omit the parameter to get only counts", results)}
 	case live != "" && live != "0" && live != "1":
-		return o, invalid("bad_results", fmt.Sprintf("live=%.40s: use 0 or 1, or omit the parameter", live))
+		return o, &pushdapi.Error{Status: http.StatusBadRequest, Code: "bad_results",
+			Message: fmt.Sprintf("live=%.40s: use 0 or 1, or omit the parameter", live)}
 	case !r.ProtoAtLeast(1, 1) && r.Header["Content-Length"] == nil:
 		return o, &pushdapi.Error{Status: http.StatusHTTPVersionNotSupported, Code: "http_version",
 			Message: "a publish stream without a Content-Length needs HTTP/1.1; use it, or POST /v1/send"}

@@ -2,19 +2,24 @@ package api
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
 	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"testing/iotest"
 	"time"
 
+	"github.com/pushfleet/pushfleet/client/backend"
+	"github.com/pushfleet/pushfleet/client/publish"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/api/httpconn"
 )
@@ -170,6 +175,30 @@ func TestBatchesKeepTheirConnection(t *testing.T) {
 	}
 	if last, before := lastResult(t, s.response()); last.Delivered != 1 || before != 1 {
 		t.Errorf("%+v after %d results", last, before)
+	}
+}
+
+func TestGoLibrariesKeepTheirConnection(t *testing.T) {
+	var dials atomic.Int32
+	transport := &http.Transport{DialContext: func(ctx context.Context, network, addr string) (net.Conn, error) {
+		dials.Add(1)
+		return new(net.Dialer).DialContext(ctx, network, addr)
+	}}
+	defer transport.CloseIdleConnections()
+	base, options := "http://"+serveDirect(t, newRig(t).mux), publish.Options{Transport: transport}
+	publisher, api := publish.New([]string{base}, options), backend.NewAPI(base, options)
+	for i := range 100 {
+		m := publish.Message{User: "bob", Data: i, ID: fmt.Sprint(i, "<é\xff")}
+		if result, err := publisher.Send(t.Context(), m); err != nil || result.Delivered != 1 {
+			t.Fatal(result, err)
+		}
+		_ = publisher.Flush(t.Context()) // until the end of the response
+		if _, err := api.Broadcast(t.Context(), publish.Message{Data: i}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if dials.Load() > 10 { // net/http gives a connection up if its own goroutines are slow
+		t.Errorf("%d connections for 200 requests", dials.Load())
 	}
 }
 
