@@ -78,6 +78,7 @@ func run(args []string) int {
 func open(cfg *config.Config, log *slog.Logger) (*member.Member, error) {
 	c := member.Config{Store: cfg.Store(), API: cfg.API, APIAdvertise: cfg.APIAdvertise, Socket: cfg.Socket, Log: log, Identity: identity.Dir(cfg.IdentityDir)}
 	c.Address = c.Identity.Advertised(cfg.APIAdvertise, cfg.APITLS.Cert)
+	c.UnknownVariables = cfg.UnknownVariables
 	c.Certificates = map[string]*tlsfile.Source{}
 	if cfg.APITLS != (config.APITLS{}) {
 		files, err := tlsfile.Open(tlsfile.Files{Cert: cfg.APITLS.Cert, Key: cfg.APITLS.Key}, log)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/textlist"
 )
 
 // take puts a book in force as far as the registry takes it: a revision whole
@@ -240,8 +241,8 @@ func (a *Agent) apply(set map[string]target) error {
 			a.changes = append(a.changes, c)
 			said = append(said, c.Name+" "+c.Old+" → "+c.New)
 		}
-		if c.Old != c.New && knob.HasStoredComment(c.New) {
-			a.cfg.Log.Warn("a list seems to contain a comment, whose words count as entries; set the knob again without the comment",
+		if c.Old != c.New && textlist.SeemsMisread(c.New) {
+			a.cfg.Log.Warn("a list seems to contain a comment or a blank before a *, so its words count as entries; set the knob again without the blank, or without the comment",
 				"knob", c.Name, "value", c.New)
 		}
 	}

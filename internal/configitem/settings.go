@@ -7,6 +7,8 @@ import (
 	"strings"
 
 	"github.com/BurntSushi/toml"
+
+	"github.com/pushfleet/pushfleet/internal/textlist"
 )
 
 // SettingKeys returns the keys of pushd.toml that the item Settings can have. None is a secret or names a file.
@@ -44,6 +46,9 @@ func (v Values) add(prefix string, table map[string]any) {
 func (v Values) List(key string) (texts []string) {
 	switch value := v[key].(type) {
 	case string:
+		if strings.HasPrefix(key, "listen") { // as the node reads its addresses
+			return textlist.SplitAtCommas(value)
+		}
 		return []string{value}
 	case []string:
 		return slices.Clone(value)

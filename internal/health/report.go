@@ -54,7 +54,7 @@ type Component struct {
 func Judge(v *View) *Report {
 	r := &Report{At: v.Now, State: StateOK, Nodes: len(v.Nodes), Problems: append([]Finding{}, findings(v)...), Unseen: unseen(v), Differences: differences(v)}
 	r.SuccessRates = successRates(v)
-	r.Risks = withoutBackup(v)
+	r.Risks = append(withoutBackup(v), unknownVariables(v)...)
 	r.Impacts = impacts(v, r.Problems)
 	if assessed := v.assessed(); assessed != nil {
 		r.Notices = assessed.Notices

@@ -275,6 +275,8 @@ type Status struct {
 	Certificates []tlsfile.Certificate `json:"certificates,omitempty"` // of this member
 	ACME         *ACMEStatus           `json:"acme,omitempty"`         // from the leader; nil without a domain or certificate
 	HostProblems
+
+	UnknownVariables []string `json:"unknown_variables,omitempty" added:"6"` // begin with KEEPER_, but are not settings; at most 32
 }
 
 // DiskLow is the room in bytes below which a keeper may soon take no change: a

@@ -103,9 +103,6 @@ func Closest(s string, words []string) string {
 	return best
 }
 
-// IsTypo reports whether one inserted, deleted or replaced letter, or one transposition, turns a into b.
-func IsTypo(a, b string) bool { return distance(a, b) == 1 }
-
 // distance counts the letters to insert, delete, replace or swap with their
 // neighbour to turn a into b (optimal string alignment).
 func distance(a, b string) int {

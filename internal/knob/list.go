@@ -6,10 +6,11 @@ import (
 	"errors"
 	"fmt"
 	"strings"
-	"unicode"
+
+	"github.com/pushfleet/pushfleet/internal/textlist"
 )
 
-// List is the handle of several items, written with commas between, or as none.
+// List is the handle of several items, written as package textlist reads them, or as none.
 type List[T any] struct{ cell }
 
 // Get returns the items in force, which nobody may change.
@@ -54,14 +55,14 @@ func (k *declared) isList() bool {
 	return len(k.values) == 2 && strings.HasSuffix(k.values[1], listMore)
 }
 
-// parseList takes blanks and line ends for commas. Who has the declaration only does not
-// judge the items.
+// parseList checks the items only if the knob has a function that reads them, which keepers lack.
 func (k *declared) parseList(text string) (edit, error) {
-	words := listItems(text)
-	l := &list{text: strings.Join(words, ",")}
+	words := textlist.Split(text)
+	_, isArray := textlist.Array(text)
+	l := &list{text: textlist.Join(words)}
 	var err error
 	switch {
-	case strings.EqualFold(l.text, listNone):
+	case strings.EqualFold(l.text, listNone), isArray && len(words) == 0:
 		return edit{k: k, list: &list{text: listNone}}, nil
 	case len(words) == 0:
 		err = errors.New("is empty")
@@ -78,8 +79,4 @@ func (k *declared) parseList(text string) (edit, error) {
 	}
 	sum := sha256.Sum256([]byte(l.text))
 	return edit{k, int64(binary.LittleEndian.Uint64(sum[:])), l}, nil
-}
-
-func listItems(text string) []string {
-	return strings.FieldsFunc(text, func(c rune) bool { return c == ',' || unicode.IsSpace(c) })
 }

@@ -97,6 +97,8 @@ type Stats struct {
 	Fleet string `json:"fleet,omitempty" added:"5"`
 
 	PublishWaiting int64 `json:"publish_waiting,omitempty" added:"5"` // requests that wait for a publish budget
+
+	UnknownVariables []string `json:"unknown_variables,omitempty" added:"6"` // begin with PUSHD_, but are not settings; at most 32
 }
 
 // The values of Stats.Fleet.

@@ -49,6 +49,9 @@ type term struct {
 	unit   unit
 }
 
+// isRound reports whether a dotted number would be whole hundreds, as a person writes them.
+func (t term) isRound() bool { return strings.HasSuffix(t.number, "00") }
+
 // Length returns the number of bytes of the quantity at the start of an expression, or 0 if no number is there.
 // The quantity includes a word that follows after a blank only if that word is a unit.
 func Length(expression string) int {
@@ -93,13 +96,13 @@ func scan(text string) (q Quantity, length int) {
 	return q, length
 }
 
-// Parse reads a quantity of a dimension. It refuses a number such as 1.000, but accepts 1.125, which programs print.
+// Parse reads a quantity of a dimension. It refuses a number such as 1.000 or 2.500, but accepts 16.670, which programs print.
 func Parse(text string, want Dimension) (Quantity, error) {
 	q, err := read(text, want)
 	if err != nil {
 		return Quantity{}, err
 	}
-	return q, q.ambiguity(func(t term) bool { return strings.HasSuffix(t.number, "0") })
+	return q, q.ambiguity(term.isRound)
 }
 
 // ParseStored is Parse for a text that an earlier release may have accepted. A dot is always a decimal point.

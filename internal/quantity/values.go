@@ -18,7 +18,7 @@ func Between(text string, want Dimension, least, most float64) (float64, error) 
 	if v < least || v > most {
 		return 0, errRange
 	}
-	return v, q.ambiguity(func(t term) bool { return strings.HasSuffix(t.number, "0") && v*1000 <= most })
+	return v, q.ambiguity(func(t term) bool { return t.isRound() && v*1000 <= most })
 }
 
 var errRange = errors.New("is out of range")
@@ -101,9 +101,9 @@ func Seconds(text string) (time.Duration, error) {
 	return q.duration()
 }
 
-// duration accepts three decimals only where FormatDuration prints them, as in 1.125s.
+// duration accepts three decimals only where programs print them, as in 1.125s.
 func (q Quantity) duration() (time.Duration, error) {
-	err := q.ambiguity(func(t term) bool { return strings.HasSuffix(t.number, "0") || t.unit.times > 1 })
+	err := q.ambiguity(func(t term) bool { return t.isRound() || t.unit.times > 1 })
 	if err != nil {
 		return 0, err
 	}

@@ -4,8 +4,11 @@ import (
 	"fmt"
 	"io/fs"
 	"net/netip"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/textlist"
 )
 
 // understand starts the oven with some variables, and returns its name, its lists and everything that it reported.
@@ -45,7 +48,7 @@ func TestCommentsInVariables(t *testing.T) {
 	f("OVEN_TRAYS=2 # small", "refused", `trays: "2 # small"`)
 	f("OVEN_MODE=grill# hot", "refused", `mode.main: "grill# hot"`)
 	f("OVEN_RACKS=top # not bottom", "refused", `racks: contains the comment "# not bottom"`)
-	for _, list := range []string{"\"top\"\t#bottom", "top # first\nbottom", "top# not bottom", "top#not bottom", "# not bottom", "top // was a,b", "top ; not bottom", "top -- not bottom"} {
+	for _, list := range []string{"\"top\"\t#not bottom", "top # first\nbottom", "top# not bottom", "top#not bottom", "# not bottom", "top // was a,b", "top ; not bottom", "top -- not bottom"} {
 		f("OVEN_RACKS="+list, "refused", "(from env OVEN_RACKS)")
 	}
 }
@@ -57,6 +60,27 @@ func TestCommentsInTheListsOfAFile(t *testing.T) {
 			t.Errorf("%s: got %v, want accepted = %v", value, err, accepted)
 		}
 	}
+}
+
+func TestListsOfEverySource(t *testing.T) {
+	f := func(file string, args []string, want ...string) {
+		t.Helper()
+		p := program()
+		c, err := p.Load(args, func(string) string { return "" }, func(string) ([]byte, error) { return []byte(file), nil })
+		if (err != nil) != (want == nil) || err == nil && !slices.Equal(c.Racks, want) {
+			t.Errorf("%s %q: got %q and %v, want %q", file, args, c.Racks, err, want)
+		}
+		racks := p.Keys[slices.IndexFunc(p.Keys, func(k Key[oven]) bool { return k.Name == "racks" })].Value
+		if err == nil && (!slices.Equal(racks.Typed(&c).([]string), want) || !slices.Equal(textlist.Split(racks.Text(&c)), want)) {
+			t.Errorf("%s %q is passed on as %q, and printed as %s", file, args, racks.Typed(&c), racks.Text(&c))
+		}
+	}
+	f(`racks = ["top left", "a,b"]`, nil, "top left", "a,b")
+	f(`racks = "room:*, top left"`, nil, "room:*", "top left")
+	f(`racks = '["a", "b"]'`, nil, "a", "b")
+	f(`racks = "room:* lobby"`, nil)
+	f("", []string{"--racks", `["top left","b"]`, "--racks", "#c #d"}, "top left", "b", "#c", "#d")
+	f("", []string{"--racks", "news: *"})
 }
 
 func TestStoredListIsNotCheckedForComments(t *testing.T) {
@@ -88,22 +112,18 @@ func TestCommentInAFlagIsRefused(t *testing.T) {
 }
 
 func TestUnknownVariables(t *testing.T) {
-	f := func(starts bool, says string, environ ...string) {
+	f := func(says string, environ ...string) {
 		t.Helper()
 		_, said, ok := understand(nil, environ...)
-		if ok != starts || !strings.Contains(said, says) || (said == "") != (says == "") {
-			t.Errorf("%q: got ok = %v and %q, want %v and %q", environ, ok, said, starts, says)
+		if !ok || !strings.Contains(said, says) || (said == "") != (says == "") {
+			t.Errorf("%q: got ok = %v and %q, want a start and %q", environ, ok, said, says)
 		}
 	}
-	f(false, "there is no variable OVEN_TIMERS; did you mean OVEN_TIMER?", "OVEN_TIMERS=a=1")
-	f(false, "did you mean OVEN_RACKS?", "OVEN_RAKCS=top")
-	f(false, "did you mean OVEN_MODE?", "OVEN_MODE_MAIN=grill")
-	f(true, "warning: the variable OVEN_TIMERS", "OVEN_TIMERS=a=1", "OVEN_TIMER=a=1")
-	f(true, "warning: the variable OVEN_VERSION", "OVEN_VERSION=1")
-	f(false, "did you mean OVEN_FAN?", "OVEN_FUN=1")
-	f(true, "warning: the variable OVEN_N", "OVEN_N=true")
-	f(true, "", "OVEN_CONFIG=", "OVEN_RAKCS=", "OVENS=2", "HOME=/root")
-	f(true, "", "OVEN_SERVICE_HOST=10.0.0.1", "OVEN_SERVICE_PORT=80", "OVEN_SERVICE_PORT_HTTP=80", "OVEN_PORT=tcp://10.0.0.1:80",
+	for _, name := range []string{"OVEN_TIMERS", "OVEN_RAKCS", "OVEN_MODE_MAIN", "OVEN_FUN", "OVEN_VERSION"} {
+		f("warning: the variable "+name+" is not a setting", name+"=1")
+	}
+	f("", "OVEN_CONFIG=", "OVEN_RAKCS=", "OVENS=2", "HOME=/root")
+	f("", "OVEN_SERVICE_HOST=10.0.0.1", "OVEN_SERVICE_PORT=80", "OVEN_SERVICE_PORT_HTTP=80", "OVEN_PORT=tcp://10.0.0.1:80",
 		"OVEN_DOOR_PORT=tcp://10.0.0.2:80", "OVEN_PORT_80_TCP=tcp://10.0.0.1:80", "OVEN_PORT_80_TCP_ADDR=10.0.0.1")
 }
 

@@ -115,7 +115,7 @@ func (p *Program[C]) about() string {
 
 // toml writes a text as the file has it.
 func (v *Value[C]) toml(text string) string {
-	if v.list {
+	if v.isList() {
 		items := v.split(text)
 		for i := range items {
 			items[i] = strconv.Quote(items[i])

@@ -19,6 +19,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/textfile"
+	"github.com/pushfleet/pushfleet/internal/textlist"
 	"github.com/pushfleet/pushfleet/internal/tomltext"
 )
 
@@ -125,7 +126,7 @@ func (l *loader[C]) flags(given map[string][]string) {
 		if !ok {
 			continue
 		}
-		if !k.Value.list {
+		if !k.Value.isList() {
 			texts = texts[len(texts)-1:] // the last one wins, as everywhere
 		}
 		l.splitAndSet(k, texts, "flag "+dashes(k.Flag))
@@ -291,9 +292,15 @@ func (l *loader[C]) file(path string, optional bool) {
 // separate nothing: "/disk #2/cert.pem" is one path.
 func (l *loader[C]) checkFileLists(leaves map[string]any) {
 	for _, k := range l.Keys {
+		if !k.Value.isList() {
+			continue
+		}
 		texts, _ := textsOf(leaves[k.Name]) // leaf has reported a value of the wrong type
-		words := k.Value.split(strings.Join(texts, ","))
-		if err := k.Value.checkList(strings.Join(words, ",")); err != nil {
+		err := textlist.Check(textlist.Join(texts))
+		if _, isString := leaves[k.Name].(string); isString {
+			err = textlist.CheckAtCommas(texts[0])
+		}
+		if err != nil {
 			l.problem(k.Name, err.Error(), l.sources.Source(k.Name))
 		}
 	}
@@ -349,17 +356,24 @@ func (l *loader[C]) leaf(name string, v any, source string) {
 		l.problem(name, err.Error(), source)
 		return
 	}
+	_, isArray := v.([]any)
 	if l.Pairs != nil {
 		if pair, ok := strings.CutPrefix(name, l.Pairs.Table+"."); ok {
 			if first, twice := l.sources[l.Pairs.Table+"."+l.Pairs.key(pair)]; twice {
 				l.problem(name, "is already set under its other name at "+first+": remove one of the two", source)
 			}
-			l.pair(pair, strings.Join(texts, ","), source)
+			if isArray {
+				texts = []string{textlist.Join(texts)}
+			}
+			l.pair(pair, texts[0], source)
 			return
 		}
 	}
 	for i := range l.Keys {
 		if k := &l.Keys[i]; k.Name == name && !k.FlagOnly {
+			if k.Value.isList() && !k.Value.literal && !isArray {
+				texts = textlist.SplitAtCommas(texts[0])
+			}
 			l.set(k, texts, source)
 			return
 		}

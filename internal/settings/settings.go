@@ -35,6 +35,8 @@ type Program[C any] struct {
 	Pairs   *Pairs[C] // nil: the program takes no NAME=VALUE
 	// OtherVariables have the program's prefix and a meaning, but are not settings.
 	OtherVariables []string
+	// Unknown returns where Understand notes the other variables that have the prefix. It may be nil.
+	Unknown func(*C) *[]string
 	// Shown tells which keys the help lists; nil = all.
 	Shown func(*Key[C]) bool
 	// Check returns what is wrong with the whole. Keys whose text could not be
@@ -71,14 +73,13 @@ type Pairs[C any] struct {
 	Table string                     // "knobs"
 	Map   func(*C) map[string]string // made by Default
 	Key   func(name string) string   // maps the aliases of a name to one key; nil if there are none
-	Names []string                   // to recognize a pair that is written as its own variable; may be nil
 }
 
 // World is what the command line needs of the outside.
 type World struct {
 	Getenv         func(string) string
 	Environ        []string          // NAME=VALUE, to find mistakes in variables
-	Warn           func(text string) // gets the mistakes in Environ that do not prevent a start
+	Warn           func(text string) // gets the mistakes in Environ
 	ReadFile       func(string) ([]byte, error)
 	Stdout, Stderr io.Writer
 	Version        string // printed by the command version
@@ -217,7 +218,10 @@ func (p *Program[C]) Understand(args []string, w World) (cfg C, ok bool, exit in
 		return cfg, false, ExitFine
 	}
 	problems, _ := errors.AsType[Problems](err)
-	problems = append(problems, p.checkEnvironment(&cfg, w)...)
+	unknown := p.checkEnvironment(w)
+	if p.Unknown != nil {
+		*p.Unknown(&cfg) = unknown
+	}
 	if p.Also != nil {
 		problems = append(problems, p.Also(&cfg)...)
 	}

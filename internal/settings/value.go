@@ -1,6 +1,7 @@
 package settings
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -11,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-	"unicode"
 
 	"github.com/pushfleet/pushfleet/internal/dialaddr"
 	"github.com/pushfleet/pushfleet/internal/hostname"
@@ -19,14 +19,16 @@ import (
 	"github.com/pushfleet/pushfleet/internal/netlist"
 	"github.com/pushfleet/pushfleet/internal/origin"
 	"github.com/pushfleet/pushfleet/internal/quantity"
+	"github.com/pushfleet/pushfleet/internal/textlist"
 )
 
 // Value moves texts into a C and out.
 type Value[C any] struct {
-	set    func(c *C, texts []string) error
-	get    func(c *C) string
-	list   bool // any number of texts; commas separate them
-	toggle bool // as a flag it needs no argument
+	set     func(c *C, texts []string) error
+	get     func(c *C) string
+	entries func(c *C) []string // nil unless the value is a list
+	literal bool                // see Literals
+	toggle  bool                // as a flag it needs no argument
 }
 
 // Shown is v, printed by get: for one whose default depends on others.
@@ -44,11 +46,13 @@ func (v Value[C]) Typed(c *C) any {
 	switch {
 	case v.toggle:
 		return text == "true"
-	case v.list:
-		return append([]string{}, v.split(text)...)
+	case v.isList():
+		return v.entries(c)
 	}
 	return text
 }
+
+func (v Value[C]) isList() bool { return v.entries != nil }
 
 // single is a value of one text.
 func single[C any](set func(c *C, s string) error, get func(*C) string) Value[C] {
@@ -143,6 +147,13 @@ func List[C any](field func(*C) *[]string) Value[C] {
 	return many(field, func(s string) (string, error) { return s, nil }, func(s string) string { return s })
 }
 
+// Literals is a List of texts that may contain commas, such as paths and URLs. A string in a file is one entry.
+func Literals[C any](field func(*C) *[]string) Value[C] {
+	v := List(field)
+	v.literal = true
+	return v
+}
+
 // Host is a host name, HOST:PORT, or URLs that are separated by commas. An international name becomes punycode.
 func Host[C any](field func(*C) *string) Value[C] {
 	return single(func(c *C, s string) error {
@@ -195,7 +206,14 @@ func parsePrefix(s string) (netip.Prefix, error) {
 }
 
 func many[C, T any](field func(*C) *[]T, read func(string) (T, error), show func(T) string) Value[C] {
-	return Value[C]{list: true, set: func(c *C, texts []string) error {
+	entries := func(c *C) []string {
+		texts := []string{}
+		for _, v := range *field(c) {
+			texts = append(texts, show(v))
+		}
+		return texts
+	}
+	return Value[C]{entries: entries, set: func(c *C, texts []string) error {
 		out := []T{}
 		var errs []error
 		for _, t := range texts {
@@ -208,30 +226,33 @@ func many[C, T any](field func(*C) *[]T, read func(string) (T, error), show func
 		}
 		*field(c) = out
 		return errors.Join(errs...)
-	}, get: func(c *C) string {
-		texts := []string{}
-		for _, v := range *field(c) {
-			texts = append(texts, show(v))
-		}
-		return strings.Join(texts, ", ")
-	}}
+	}, get: func(c *C) string { return showList(entries(c)) }}
 }
 
-// split cuts a text at commas if the value is a list; an empty text is an
-// empty list.
+// showList prints a list in a form that a flag accepts.
+func showList(entries []string) string {
+	text := strings.Join(entries, ", ")
+	if slices.Equal(textlist.Split(text), entries) {
+		return text
+	}
+	array, _ := json.Marshal(entries) // strings always encode
+	return string(array)
+}
+
+// split returns the entries of a list, or the text of a single value.
 func (v *Value[C]) split(s string) []string {
-	if !v.list {
+	if !v.isList() {
 		return []string{s}
 	}
-	return strings.FieldsFunc(s, func(r rune) bool { return r == ',' || unicode.IsSpace(r) })
+	return textlist.Split(s)
 }
 
 // checkList refuses a list that would be misread. A single value is never searched for a comment.
 func (v *Value[C]) checkList(text string) error {
-	if !v.list {
+	if !v.isList() {
 		return nil
 	}
-	return knob.CheckNewList(text)
+	return textlist.Check(text)
 }
 
 // Within makes the keys of a C those of a D that holds one.
@@ -240,9 +261,12 @@ func Within[D, C any](keys []Key[C], of func(*D) *C) []Key[D] {
 	for i, k := range keys {
 		v := k.Value
 		out[i] = Key[D]{Name: k.Name, Flag: k.Flag, Group: k.Group, Arg: k.Arg, Help: k.Help, FlagOnly: k.FlagOnly, Sample: k.Sample,
-			Value: Value[D]{list: v.list, toggle: v.toggle,
+			Value: Value[D]{literal: v.literal, toggle: v.toggle,
 				set: func(d *D, texts []string) error { return v.set(of(d), texts) },
 				get: func(d *D) string { return v.get(of(d)) }}}
+		if v.isList() {
+			out[i].Value.entries = func(d *D) []string { return v.entries(of(d)) }
+		}
 	}
 	return out
 }

@@ -47,6 +47,8 @@ type Config struct {
 	LogFormat string // text, json
 
 	settings.Sources // of the values, by key
+
+	UnknownVariables []string // have the program's prefix, but are not settings
 }
 
 // APITLS names the API's PEM files; both empty = plain, on loopback only.
@@ -185,6 +187,7 @@ func program() *settings.Program[Config] {
 		Name: "keeper", Usage: "keeper [check-config|sample-config|version|recover] [flags]", Head: helpHead, Tail: helpTail, File: FileDefault,
 		Default: Default,
 		Sources: func(c *Config) settings.Sources { return c.Sources },
+		Unknown: func(c *Config) *[]string { return &c.UnknownVariables },
 		Keys:    keys(),
 		Check:   (*Config).Check,
 	}

@@ -34,15 +34,16 @@ import (
 
 // Config is what a member needs; it does not change.
 type Config struct {
-	Store        store.Config     // Machine is set by the member
-	API          []string         // TCP addresses to serve; may be empty
-	APIAdvertise string           // what nodes are told; "" = the first API listener's address
-	APITLS       *tls.Config      // nil = plain, on loopback only
-	Socket       string           // unix socket; "" = none
-	Inside       string           // node that it is a part of; "" for a process of its own
-	Log          *slog.Logger     // nil = discard
-	Timing       nodes.Timing     // zero = nodes.DefaultTiming
-	Wall         func() time.Time // the wall clock; nil = the system's
+	Store            store.Config     // Machine is set by the member
+	API              []string         // TCP addresses to serve; may be empty
+	APIAdvertise     string           // what nodes are told; "" = the first API listener's address
+	APITLS           *tls.Config      // nil = plain, on loopback only
+	Socket           string           // unix socket; "" = none
+	UnknownVariables []string         // for the status
+	Inside           string           // node that it is a part of; "" for a process of its own
+	Log              *slog.Logger     // nil = discard
+	Timing           nodes.Timing     // zero = nodes.DefaultTiming
+	Wall             func() time.Time // the wall clock; nil = the system's
 
 	Certificates map[string]*tlsfile.Source // that Status reports, by flag
 	Identity     identity.Dir               // of a keeper from pushctl init or join; "" = its certificates are not renewed
@@ -369,6 +370,7 @@ func (m *Member) Status() keeperapi.Status {
 		LeaderID: s.LeaderID, Term: s.Term, Revision: revision, ValuesRevision: values, LogIndex: s.LastIndex,
 		Committed: s.Committed, SnapshotIndex: s.SnapshotIndex, LogKind: "wal",
 		UptimeMS: time.Since(m.began).Milliseconds(), Members: []keeperapi.Member{}, DiskFree: s.DiskFree, Certificates: m.certificates()}
+	out.UnknownVariables = m.cfg.UnknownVariables
 	out.HostProblems = m.trust.HostProblems()
 	if m.Leads() {
 		out.ACME = m.acme.Status()

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/textlist"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 	"github.com/urfave/cli/v2"
 )
@@ -136,23 +137,16 @@ func (o *Options) Clients(ctx context.Context) ([]*pushdapi.Client, error) {
 	return cs, nil
 }
 
-// SplitList reads a,b,c.
-func SplitList(s string) []string {
-	var out []string
-	for part := range strings.SplitSeq(s, ",") {
-		if part = strings.TrimSpace(part); part != "" {
-			out = append(out, part)
-		}
-	}
-	return out
-}
+// SplitList reads a,b,c or a JSON array.
+func SplitList(s string) []string { return textlist.SplitAtCommas(s) }
 
 // Several are the values of a flag that may be repeated. Each may be a list
-// a,b,c, unless there is a file of that name.
+// as for SplitList, unless there is a file of that name.
 func Several(c *cli.Context, flag string) []string {
 	var out []string
 	for _, v := range c.StringSlice(flag) {
-		if _, err := os.Stat(v); err == nil || !strings.Contains(v, ",") {
+		_, isArray := textlist.Array(v)
+		if _, err := os.Stat(v); err == nil || !isArray && !strings.Contains(v, ",") {
 			out = append(out, v)
 			continue
 		}

@@ -15,6 +15,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/settings"
 	"github.com/pushfleet/pushfleet/internal/textfile"
+	"github.com/pushfleet/pushfleet/internal/textlist"
 	"github.com/pushfleet/pushfleet/internal/tomltext"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/urfave/cli/v2"
@@ -208,6 +209,16 @@ func valueText(v any) (string, error) {
 			return "on", nil
 		}
 		return "off", nil
+	case []any:
+		entries := make([]string, len(v))
+		for i := range v {
+			entry, ok := v[i].(string)
+			if !ok {
+				return "", fmt.Errorf("invalid entry %v: write a list of strings", v[i])
+			}
+			entries[i] = entry
+		}
+		return textlist.Join(entries), nil
 	}
 	return "", fmt.Errorf("invalid value: write a number, or a string such as \"64KiB\"")
 }

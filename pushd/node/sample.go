@@ -36,6 +36,7 @@ func (n *Node) sample(ctx context.Context, s *figures.Sample) {
 	if n.drainer.All() {
 		s.DrainedSeconds = n.drainer.Draining().Seconds
 	}
+	s.UnknownVariables = n.cfg.UnknownVariables
 	s.Backup = backups.Age(&n.cfg)
 	s.Certificates = n.tlsFiles.Describe(n.keepers.Renewer)
 	s.TLSOwn, s.TLSOwnFailed = n.shared.TLS.OwnRecords()

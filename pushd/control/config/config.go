@@ -75,6 +75,8 @@ type Config struct {
 	assignments []settings.Assignment // for Explain
 
 	settings.Sources // of the values, by key; knobs are keys of the form knobs.NAME
+
+	UnknownVariables []string // have the program's prefix, but are not settings
 }
 
 // The values of Config.Auth.
@@ -150,10 +152,6 @@ func Command(args []string, w settings.World, knobs *knob.Registry) (cfg Config,
 	p := program()
 	p.Overlay, p.Trace = (*Config).readFleetSettings, (*Config).trace
 	if knobs != nil {
-		for _, k := range knobs.List() {
-			p.Pairs.Names = append(p.Pairs.Names, k.Name)
-		}
-		p.Pairs.Names = knob.WithCurrentNames(p.Pairs.Names)
 		p.Also = func(c *Config) settings.Problems {
 			if apps.Check(c.AppNames()) == nil {
 				apps.New(knobs, c.AppNames())
@@ -172,6 +170,7 @@ func program() *settings.Program[Config] {
 		Name: "pushd", Usage: "pushd [check-config|sample-config|version] [flags]", Head: helpHead, Tail: helpTail, File: FileDefault,
 		Default: Default,
 		Sources: func(c *Config) settings.Sources { return c.Sources },
+		Unknown: func(c *Config) *[]string { return &c.UnknownVariables },
 		Keys:    keys(),
 		Pairs:   &settings.Pairs[Config]{Flag: "knob", Table: "knobs", Key: knob.ReleasedName, Map: func(c *Config) map[string]string { return c.Knobs }},
 		Check:   (*Config).Check,
