@@ -177,6 +177,7 @@ func Rules() []Rule {
 		rule("drain_forgotten", Operations, warning, "still drained", "pushctl undrain", "NodeWarning").onNode(0, drainForgotten),
 		rule("tee_forgotten", Operations, warning, "still mirrored", "pushctl tee status", "TeeForgotten").onNode(0, teeForgotten),
 		rule(pushdapi.ProblemRecorderPaused, Operations, warning, "recorder paused", "pushctl rec status", "RecorderPaused"),
+		rule(pushdapi.ProblemOrdersFull, Operations, warning, "bans or logouts refused", "pushctl knob get orders.max", "NodeWarning"),
 		rule(pushdapi.ProblemLogBlocked, Operations, warning, "log blocked", "", "NodeWarning"),
 
 		effect("connects_refused", Clients, "refuses clients"),

@@ -45,6 +45,7 @@ const (
 	ProblemWeakSecret       = "weak_secret"       // an application has a short secret
 	ProblemRecorderPaused   = "recorder_paused"   // the recorder cannot write
 	ProblemLogBlocked       = "log_blocked"       // the node drops log lines, because their reader is blocked
+	ProblemOrdersFull       = "orders_full"       // the node cannot record bans, logouts or membership overrides
 	ProblemFileRefused      = "file_refused"      // the node cannot load a changed file of an item
 )
 

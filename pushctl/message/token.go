@@ -97,9 +97,11 @@ func claimsOf(c *cli.Context) (jwt.MapClaims, error) {
 		if !ok || name == "" {
 			return nil, app.Usagef("--claim %s: expected NAME=VALUE", text)
 		}
-		var v any
-		if json.Unmarshal([]byte(value), &v) != nil {
-			v = value
+		var v any = value
+		if json.Valid([]byte(value)) {
+			decoder := json.NewDecoder(strings.NewReader(value))
+			decoder.UseNumber()    // a float64 would round IDs above 2^53
+			_ = decoder.Decode(&v) // the text is valid
 		}
 		claims[name] = v
 	}

@@ -19,18 +19,16 @@ import (
 // move adds a user to a group on all nodes, or removes them.
 func (p *Server) move(w http.ResponseWriter, r *http.Request, group, user string, in bool) {
 	o := router.Order{User: user, Group: group, In: in}
-	r = p.giveOrder(w, r, &o)
-	if r == nil {
-		return
-	}
-	m := p.broker.ApplyOverride(o)
-	m.UnansweredNodes = everywhere(p, r, func(there *pushdapi.Moved) {
-		m.Connections += there.Connections
-		m.Unanswered += there.Unanswered
-		m.Refused = cmp.Or(m.Refused, there.Refused)
+	p.giveOrder(w, r, &o, func(r *http.Request) any {
+		m := p.broker.ApplyOverride(o)
+		m.UnansweredNodes = everywhere(p, r, func(there *pushdapi.Moved) {
+			m.Connections += there.Connections
+			m.Unanswered += there.Unanswered
+			m.Refused = cmp.Or(m.Refused, there.Refused)
+		})
+		p.broker.SendOrder(o, m.UnansweredNodes)
+		return m
 	})
-	p.broker.SendOrder(o, m.UnansweredNodes)
-	answer(w, http.StatusOK, m)
 }
 
 // The members that one answer lists.
@@ -125,15 +123,9 @@ func (p *Server) serveBan(w http.ResponseWriter, r *http.Request, o router.Order
 	if length > 0 {
 		o.Left = length + margin
 	}
-	r = p.giveOrder(w, r, &o)
-	if r == nil {
-		return
-	}
-	k := p.kickElsewhere(r, p.broker.ApplyBan(o))
-	p.broker.SendOrder(o, k.UnansweredNodes)
-	answer(w, http.StatusOK, k)
-}
-
-func refuseOrder(w http.ResponseWriter, err error) {
-	refuse(w, http.StatusServiceUnavailable, push.DropMemory.String(), err.Error())
+	p.giveOrder(w, r, &o, func(r *http.Request) any {
+		k := p.kickElsewhere(r, p.broker.ApplyBan(o))
+		p.broker.SendOrder(o, k.UnansweredNodes)
+		return k
+	})
 }

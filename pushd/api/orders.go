@@ -4,6 +4,7 @@ import (
 	"net/http"
 	"strconv"
 
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 )
 
@@ -11,19 +12,25 @@ import (
 // request after a later one, and must not take it for new.
 const stampParameter = "stamp"
 
-// giveOrder records a ban or membership override on this node, and sets its stamp. It returns the request
-// for the other nodes, or nil if it has responded with an error.
-func (p *Server) giveOrder(w http.ResponseWriter, r *http.Request, o *router.Order) *http.Request {
+// giveOrder records a ban or membership override on this node, and calls apply, which gets the request for the other
+// nodes and returns the response. An order that revokes access is applied even if it cannot be recorded.
+func (p *Server) giveOrder(w http.ResponseWriter, r *http.Request, o *router.Order, apply func(*http.Request) any) {
 	query := r.URL.Query()
 	if isFromNode(r) {
 		o.Stamp, _ = strconv.ParseInt(query.Get(stampParameter), 10, 64) // release 0.3.0 sends none
 	}
-	if err := p.broker.Router.Orders.Give(o); err != nil {
-		refuseOrder(w, err)
-		return nil
+	err := p.broker.Router.Orders.Give(o)
+	if err != nil && !o.Revokes() {
+		refuse(w, http.StatusServiceUnavailable, push.DropMemory.String(), err.Error())
+		return
 	}
 	query.Set(stampParameter, strconv.FormatInt(o.Stamp, 10))
 	r = r.Clone(r.Context())
 	r.URL.RawQuery = query.Encode()
-	return r
+	response := apply(r)
+	if err != nil {
+		refuse(w, http.StatusServiceUnavailable, push.DropMemory.String(), "applied only to open connections: "+err.Error())
+		return
+	}
+	answer(w, http.StatusOK, response)
 }

@@ -43,7 +43,7 @@ type Loops interface {
 // The error is ErrGone, or says why the loop did not respond; a late loop still kicks or moves the connection.
 type Sessions interface {
 	Kick(h push.Handle, reason push.CloseReason) error
-	KickIfLoginEnded(h push.Handle) error // ErrGone also stands for a connection that stays open
+	KickLogin(h push.Handle, user string, login push.Login) error // ErrGone also stands for a connection that stays open
 	Move(h push.Handle, group string, in bool) (refused, err error)
 	Members(ctx context.Context, group string) (connections map[string]int, err error) // by user
 	Describe(h push.Handle) (pushdapi.UserConn, error)

@@ -78,7 +78,10 @@ func (p *Broker) ApplyBan(o router.Order) pushdapi.Kicked {
 	if o.Group == "" {
 		return p.Kick(o.User)
 	}
-	return p.kickEach(o.User, func(h push.Handle) error { return p.Sessions.KickIfLoginEnded(h) })
+	if o.Left <= 0 { // the ban of the login is lifted
+		return pushdapi.Kicked{}
+	}
+	return p.kickEach(o.User, func(h push.Handle) error { return p.Sessions.KickLogin(h, o.User, o.Login()) })
 }
 
 // ApplyOverride adds a user's connections to a group or removes them, unless a later order has replaced the override.

@@ -164,7 +164,7 @@ func (n *Node) buildRouter(clock *reactor.Clock, messages *slab.Messages) (*rout
 	if err != nil {
 		return nil, err
 	}
-	c := router.Config{Turn: presence.Turn, Loops: n.loops.Size, Messages: messages, Knobs: n.knobs.router, Presence: n.cfg.Presence,
+	c := router.Config{Turn: presence.Turn, Loops: n.loops.Size, Messages: messages, Knobs: n.knobs.router, Apps: n.knobs.queue.Apps, Presence: n.cfg.Presence,
 		UsersMax: 8 << 20, Nanos: clock.Now, Clock: func() uint32 { return reactor.MS(clock.Now()) }}
 	if n.fleet != nil {
 		c.Epoch = n.epoch

@@ -2,6 +2,7 @@ package node
 
 import (
 	"errors"
+	"strings"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/daemon"
@@ -32,6 +33,10 @@ func (n *Node) problems() (all []pushdapi.Problem) {
 	}
 	if why := n.recorder.Summary().Paused; why != "" {
 		all = append(all, pushdapi.Problem{Code: pushdapi.ProblemRecorderPaused, Message: "the recorder cannot write: " + why})
+	}
+	if full := n.shared.Router.Orders.FullQuotas(); len(full) > 0 {
+		all = append(all, pushdapi.Problem{Code: pushdapi.ProblemOrdersFull,
+			Message: "the node cannot record more " + strings.Join(full, ", ") + "; raise the knob orders.max"})
 	}
 	if lines := daemon.LossOf(n.log).Blocked; lines > 0 {
 		all = append(all, pushdapi.Problem{Code: pushdapi.ProblemLogBlocked,

@@ -118,8 +118,10 @@ func (s *Sessions) Kick(h push.Handle, _ push.CloseReason) error {
 	return err
 }
 
-// KickIfLoginEnded implements broker.Sessions.
-func (s *Sessions) KickIfLoginEnded(h push.Handle) error { return s.Kick(h, push.CloseKicked) }
+// KickLogin implements broker.Sessions.
+func (s *Sessions) KickLogin(h push.Handle, _ string, _ push.Login) error {
+	return s.Kick(h, push.CloseKicked)
+}
 
 // Move knows one group that connections cannot join.
 func (s *Sessions) Move(h push.Handle, group string, in bool) (refused, err error) {

@@ -185,8 +185,9 @@ func (f *Fleet) adopt(text []byte) (changed bool) {
 	if json.Unmarshal(text, &o) != nil || o.Stamp == 0 && time.Since(f.began) >= adoptFor {
 		return false
 	}
-	changed = f.router.Orders.Adopt(o)
-	if changed && o.Left > 0 && f.Adopted != nil && len(f.router.Connections(o.User)) > 0 {
+	news, err := f.router.Orders.Adopt(o)
+	changed = news && err == nil
+	if (changed || news && o.Revokes()) && o.Left > 0 && f.Adopted != nil && len(f.router.Connections(o.User)) > 0 {
 		go f.Adopted(o) // it waits briefly for the loops
 	}
 	return changed

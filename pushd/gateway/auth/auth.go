@@ -4,6 +4,7 @@
 package auth
 
 import (
+	"bytes"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -174,7 +175,7 @@ func parseToken(s string) (t token, ok bool) {
 	var header map[string]any // a struct would take ALG for alg
 	for i, into := range []any{&header, &t.claims} {
 		data, err := segments.DecodeSegment(parts[i])
-		if err != nil || json.Unmarshal(data, into) != nil {
+		if err != nil || !decodeExactly(data, into) {
 			return t, false
 		}
 		keepInfo(t.claims, data)
@@ -186,6 +187,13 @@ func parseToken(s string) (t token, ok bool) {
 	var err error
 	t.signature, err = segments.DecodeSegment(parts[2])
 	return t, ok && err == nil && t.claims != nil
+}
+
+// decodeExactly is json.Unmarshal, but keeps numbers as json.Number, because a float64 rounds IDs above 2^53.
+func decodeExactly(data []byte, into any) bool {
+	decoder := json.NewDecoder(bytes.NewReader(data))
+	decoder.UseNumber()
+	return decoder.Decode(into) == nil && len(bytes.TrimLeft(data[decoder.InputOffset():], " \t\r\n")) == 0
 }
 
 var (
@@ -260,8 +268,12 @@ func (c *claims) login() push.Login {
 	switch sid := c.all["sid"].(type) {
 	case string:
 		return push.LoginOf(sid)
-	case float64:
-		return push.LoginOf(strconv.FormatFloat(sid, 'f', -1, 64))
+	case json.Number:
+		if whole, fraction, _ := strings.Cut(string(sid), "."); !strings.ContainsAny(whole, "eE") && strings.Trim(fraction, "0") == "" {
+			return push.LoginOf(whole)
+		}
+		n, _ := sid.Float64() // an infinite value names a login too
+		return push.LoginOf(strconv.FormatFloat(n, 'f', -1, 64))
 	}
 	return 0
 }
@@ -298,8 +310,11 @@ func (c *claims) time(name string) time.Time {
 	switch v := c.all[name].(type) {
 	case nil:
 		return time.Time{}
-	case float64:
-		n = v
+	case json.Number:
+		var err error
+		if n, err = v.Float64(); err != nil {
+			c.refuse(name, "must be a number of seconds since 1970")
+		}
 	default:
 		text, _ := v.(string)
 		if err := json.Unmarshal([]byte(text), &n); err != nil {

@@ -13,7 +13,7 @@ type Knobs struct {
 	GroupsMax      *knob.Int // per node
 	ConnGroupsMax  *knob.Int // per connection
 	PresenceMax    *knob.Int // users of a group
-	OrdersMax      *knob.Int // per node
+	OrdersMax      *knob.Int // per quotaKey
 	OrdersTTL      *knob.Duration
 	ReplayTTL      *knob.Duration
 	ReplayMessages *knob.Int // per user
@@ -45,7 +45,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 		RetainBytes: r.Bytes(knob.Spec{Name: "retain.bytes_max", Risk: knob.Low,
 			Help: "Memory limit for retained messages. A retained message is a group's last value, which is kept on every node for new subscribers. Beyond this limit, expired and cleared values are discarded first, and then the oldest values."}, 32<<20, 0, 1<<30),
 		OrdersMax: r.Int(knob.Spec{Name: "orders.max", Unit: "orders", Risk: knob.Low,
-			Help: "Maximum number of user bans and group membership overrides that a node stores. Back ends create them through the server API. Each takes about 150 bytes. Further overrides and bans are refused."},
+			Help: "Maximum number of bans and membership overrides that a node stores for each application, and separately of logouts. Each takes about 150 bytes. Further ones are refused, but a ban, logout or removal still applies to open connections."},
 			100_000, 0, 10_000_000),
 		OrdersTTL: r.Duration(knob.Spec{Name: "orders.ttl", Risk: knob.Low,
 			Help: "When the back end adds a user to a group or removes them, the change overrides the groups in the user's token for this long. Set this to at least the lifetime of your tokens. A value of 0 applies changes to open connections only."},

@@ -25,7 +25,18 @@ func LoginBan(user string, login push.Login) Order {
 // IsBan reports whether an order bans a user or one of their logins. Other orders are membership overrides.
 func (o Order) IsBan() bool { return isBan(o.Group) }
 
-func isBan(group string) bool { return group == "" || strings.HasPrefix(group, loginPrefix) }
+func isBan(group string) bool { return group == "" || isLoginBan(group) }
+
+func isLoginBan(group string) bool { return strings.HasPrefix(group, loginPrefix) }
+
+// Login returns the login that an order bans, or 0.
+func (o Order) Login() push.Login {
+	if !isLoginBan(o.Group) {
+		return 0
+	}
+	login, _ := strconv.ParseUint(o.Group[len(loginPrefix):], 16, 64) // loginGroup has written it
+	return push.Login(login)
+}
 
 // LoginEnded reports whether a login of a user is banned.
 func (o *Orders) LoginEnded(user string, login push.Login) bool {

@@ -6,20 +6,24 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
 )
 
-// ErrOrders is the answer to an order too many.
-var ErrOrders = errors.New("the node has reached its limit of membership overrides and bans; try again later or raise the knob orders.max")
+// ErrOrders refuses an order whose quota is full.
+var ErrOrders = errors.New("the node has reached its limit of membership overrides, bans or logouts for this application; try again later or raise the knob orders.max")
 
 // Orders are what back ends have said of users: who is in a group, who is not,
 // and who is to stay away. They are for connections to come; who gives one sees to
 // those that are open, after it was given. Safe for concurrent use.
 type Orders struct {
 	knobs *Knobs
+	apps  apps.Set
 	count atomic.Int64 // mostly there are none, and nobody waits for the lock
 
 	mu       sync.RWMutex
 	users    map[string][]order
+	quotas   map[quotaKey]*quota
 	swept    time.Time
 	versions versions
 }
@@ -29,6 +33,7 @@ type order struct {
 	group string
 	in    bool
 	until time.Time
+	quota *quota
 }
 
 // Barred tells whether a user is to stay away.
@@ -67,6 +72,9 @@ type Order struct {
 	Stamp int64 `json:"stamp,omitempty"`
 }
 
+// Revokes reports whether an order takes access away. It then applies to open connections even if it cannot be recorded.
+func (o Order) Revokes() bool { return !o.In }
+
 // Give records a back end's order, unless a later one about the same thing is known. It sets a missing Stamp, and
 // the Left of an override, which lasts for orders.ttl. The error is ErrOrders.
 func (o *Orders) Give(given *Order) error {
@@ -85,11 +93,14 @@ func (o *Orders) Give(given *Order) error {
 	return o.put(given)
 }
 
-// Adopt takes another node's copy of an order. It returns false if the copy is not news, or if there is no room.
-func (o *Orders) Adopt(from Order) bool {
+// Adopt takes another node's copy of an order, and reports whether the copy is news. The error is ErrOrders.
+func (o *Orders) Adopt(from Order) (news bool, err error) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.wins(&from) && o.put(&from) == nil
+	if !o.wins(&from) {
+		return false, nil
+	}
+	return true, o.put(&from)
 }
 
 // wins reports whether an order replaces the known one. Of two with the same stamp, a removal wins.
@@ -152,33 +163,39 @@ func (o *Orders) about(user string, which func(order) bool) (found []order) {
 // put replaces the order about the same thing. The lock is held.
 func (o *Orders) put(given *Order) error {
 	now := time.Now()
-	user, e := given.User, order{given.Group, given.In, now.Add(given.Left)}
+	s := subject{given.User, given.Group}
 	o.sweepVersions(now)
-	if o.count.Load() >= o.knobs.OrdersMax.Get() && now.Sub(o.swept) > time.Second {
-		for u := range o.users {
-			o.keep(u, func(old order) bool { return now.Before(old.until) })
-		}
-		o.swept = now
+	if q := o.quotaOf(s); given.Left > 0 && !now.Before(o.find(s).until) && o.reaches(q, o.knobs.OrdersMax.Get(), now) {
+		q.refused = true
+		return ErrOrders
 	}
-	o.keep(user, func(old order) bool { return old.group != e.group && now.Before(old.until) })
+	o.keep(s.user, func(old order) bool { return old.group != s.group && now.Before(old.until) })
 	if given.Left > 0 {
-		if o.count.Load() >= o.knobs.OrdersMax.Get() {
-			return ErrOrders
-		}
-		o.users[user] = append(o.users[user], e)
-		o.count.Add(1)
+		o.add(s, given.In, now.Add(given.Left))
 	}
 	// The time counts from the stamp, so that copies of an ended order do not keep each other alive.
 	remembered := time.Until(time.UnixMicro(given.Stamp).Add(o.knobs.OrdersTTL.Get()))
-	o.versions.set(subject{user, e.group}, given.Stamp, now.Add(max(given.Left, remembered)))
+	o.versions.set(s, given.Stamp, now.Add(max(given.Left, remembered)))
 	return nil
 }
 
+// add appends an order, even beyond its quota. The lock is held.
+func (o *Orders) add(s subject, in bool, until time.Time) {
+	q := o.quotaOf(s)
+	o.users[s.user] = append(o.users[s.user], order{s.group, in, until, q})
+	q.used++
+	o.count.Add(1)
+}
+
 func (o *Orders) keep(user string, which func(order) bool) {
-	old := o.users[user]
-	n := len(old)
-	left := slices.DeleteFunc(old, func(e order) bool { return !which(e) })
-	o.count.Add(int64(len(left) - n))
+	left := slices.DeleteFunc(o.users[user], func(e order) bool {
+		if which(e) {
+			return false
+		}
+		e.quota.used--
+		o.count.Add(-1)
+		return true
+	})
 	if len(left) == 0 {
 		delete(o.users, user)
 		return

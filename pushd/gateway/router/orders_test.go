@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
 )
 
 func TestOrders(t *testing.T) {
@@ -49,5 +50,39 @@ func TestOrders(t *testing.T) {
 		if len(o.users) != 2 || o.count.Load() != 2 {
 			t.Errorf("%d orders about %d users are left, want 2", o.count.Load(), len(o.users))
 		}
+	})
+}
+
+func TestApplicationsAndLogoutsHaveTheirOwnQuotas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		reg := knob.NewRegistry()
+		k := NewKnobs(reg)
+		o := &Orders{knobs: &k, apps: apps.New(reg, []string{"shop", "chat"}), users: map[string][]order{}}
+		limit := func(n string) {
+			if _, err := reg.Set("orders.max", n, "test", ""); err != nil {
+				t.Fatal(err)
+			}
+		}
+		f := func(given Order, want error, full ...string) {
+			t.Helper()
+			given.Left = time.Minute
+			if err := o.Give(&given); err != want || !slices.Equal(o.FullQuotas(), full) {
+				t.Errorf("%+v: got %v and %q, want %v and %q", given, err, o.FullQuotas(), want, full)
+			}
+		}
+		limit("1")
+		const logouts = "logouts of shop"
+		f(LoginBan("shop:ann", 1), nil)
+		f(LoginBan("shop:bob", 1), ErrOrders, logouts)
+		f(Order{User: "shop:bob"}, nil, logouts)
+		f(LoginBan("chat:ann", 1), nil, logouts)
+		f(Order{User: "ann", Group: "chat:staff"}, nil, logouts)
+		f(Order{User: "ann"}, nil, logouts)
+		f(Order{User: "undeclared:ann"}, ErrOrders, "bans and membership overrides", logouts)
+		time.Sleep(time.Minute)
+		f(Order{User: "shop:bob"}, nil) // The problems end when the orders have expired.
+		f(LoginBan("shop:bob", 1), nil)
+		limit("0")
+		f(LoginBan("shop:bob", 1), nil) // An order in force can always be renewed.
 	})
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/retained"
@@ -43,6 +44,7 @@ type Config struct {
 	Loops    int // of the node, at most push.LoopMax+1
 	Messages *slab.Messages
 	Knobs    Knobs
+	Apps     apps.Set      // each has its own quotas of orders
 	Presence []string      // patterns of groups whose members are told who comes and goes
 	Clock    func() uint32 // the node's wrapping millisecond clock
 	Nanos    func() int64  // the same clock in ns; needed only in a fleet
@@ -114,7 +116,7 @@ func New(c Config) (*Router, error) {
 	r.Presence.init(c.Presence, c.Knobs.PresenceMax)
 	r.Presence.turn = c.MemberTurn
 	r.Rosters, r.Retained = roster.New(), retained.New(c.Knobs.RetainBytes)
-	r.Orders = Orders{knobs: &r.knobs, users: map[string][]order{}}
+	r.Orders = Orders{knobs: &r.knobs, apps: c.Apps, users: map[string][]order{}}
 	n := shardUsers(min(c.UsersMax, 64<<20))
 	var err error
 	if r.mem, err = slab.Map("router", shards*space(n)); err != nil {

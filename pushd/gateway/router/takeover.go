@@ -75,8 +75,7 @@ func (o *Orders) takeOver(record []byte) error {
 	defer o.mu.Unlock()
 	o.versions.set(subject{saved.user, saved.group}, saved.stamp, versionUntil)
 	if time.Now().Before(saved.until) {
-		o.users[saved.user] = append(o.users[saved.user], order{group: saved.group, in: saved.in, until: saved.until})
-		o.count.Add(1)
+		o.add(subject{saved.user, saved.group}, saved.in, saved.until)
 	}
 	return nil
 }

@@ -123,11 +123,11 @@ func (b Brief) Kick(h push.Handle, why push.CloseReason) error {
 	return b.Conns.Kick(ctx, h, why)
 }
 
-// KickIfLoginEnded ends a connection that has a token of a banned login, or returns ErrNotFound.
-func (b Brief) KickIfLoginEnded(h push.Handle) error {
+// KickLogin closes a connection that has a token of a user's login, or returns ErrNotFound.
+func (b Brief) KickLogin(h push.Handle, user string, login push.Login) error {
 	ctx, cancel := context.WithTimeout(context.Background(), briefly)
 	defer cancel()
-	_, err := ask(ctx, b.Conns, h, func(t *session.Table) (struct{}, bool) { return struct{}{}, t.KickIfLoginEnded(h) })
+	_, err := ask(ctx, b.Conns, h, func(t *session.Table) (struct{}, bool) { return struct{}{}, t.KickLogin(h, user, login) })
 	return err
 }
 

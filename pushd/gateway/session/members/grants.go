@@ -81,6 +81,11 @@ func (m *Set) storeClaims(slot uint32, binds patterns, sid push.Login) {
 	}
 }
 
+// HasLogin reports whether a token of the connection belongs to a user's login.
+func (m *Set) HasLogin(slot uint32, c *conn.Conn, user string, login push.Login) bool {
+	return login != 0 && slices.ContainsFunc(m.grantsOf(slot, c), func(g grant) bool { return g.subject == user && g.sid == login })
+}
+
 // LoginEnded reports whether a token of the connection belongs to a banned login.
 func (m *Set) LoginEnded(slot uint32, c *conn.Conn) bool {
 	orders := &m.node.Router.Orders

@@ -39,7 +39,7 @@ func TestLoginBanClosesOnlyThatLogin(t *testing.T) {
 		}
 		for c, want := range closes {
 			var closed bool
-			r.Do(func() { closed = r.Table.KickIfLoginEnded(c.h) })
+			r.Do(func() { closed = r.Table.KickLogin(c.h, ban.User, ban.Login()) })
 			if closed != want {
 				t.Errorf("connection %v: closed %v, want %v", c.h, closed, want)
 			}
