@@ -128,8 +128,10 @@ type Ask struct {
 	OnlyFollowed, Followers []string
 	// KnowsRestore is set if the client has had its gap for Batch.Restored.
 	KnowsRestore bool
-	// Uncounted keeps a read with Floor from counting as a delivery attempt.
+	// Uncounted keeps the read from counting as a delivery attempt.
 	Uncounted bool
+	// Others is the number of the user's other connections on this node, which may have resumed from the same position.
+	Others int
 	// Came is Last at the time when a client without a position connected. The client gets the
 	// messages after it even if another client has acknowledged them.
 	Came uint64
@@ -153,7 +155,7 @@ type Batch struct {
 	Messages []Message // oldest first; the receiver may keep them
 	Upto     uint64    // without More: no message up to this position is left to be read
 	Waiting  int64     // the number of messages after From
-	Parked   int64     // with Ask.Floor: the number of messages that were parked since the last acknowledgement
+	Parked   int64     // the messages that were parked since the last acknowledgement or, with a position, by this read
 	More     bool      // there may be messages after the last one
 	Missed   bool      // a message after From may have been deleted
 	Rewound  bool      // the store ends before Ask.After: it was lost or restored. Only From is set, to where to continue

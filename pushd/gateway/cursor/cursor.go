@@ -145,6 +145,8 @@ func (c *Cursor) Skip(got *store.Batch) {
 		c.At = max(c.At, got.Messages[0].Seq-1)
 	case !got.More:
 		c.At = max(c.At, got.Upto)
+	case got.Parked > 0:
+		c.At = max(c.At, got.From)
 	}
 }
 

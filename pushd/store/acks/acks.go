@@ -24,6 +24,24 @@ type Cursor struct {
 	Parked int64  `json:"parked,omitempty"` // messages before Seq that ran out of attempts
 	// IdleUpto is a position up to which the user had no message after Seq. It stays true when Seq grows.
 	IdleUpto uint64 `json:"idle_upto,omitempty"`
+	// Stuck counts the delivery attempts for clients with a position. It may lie before Seq.
+	Stuck Stuck `json:"stuck,omitzero"`
+}
+
+// Stuck is the message with which the last client that had a position has resumed.
+type Stuck struct {
+	Seq    uint64 `json:"seq"`
+	Tries  int64  `json:"tries"`
+	Parked bool   `json:"parked,omitempty"`
+}
+
+// over returns c as the replacement of old. Every reconnect acknowledges its position, so only a cursor that has
+// reached the stuck message ends the count.
+func (c Cursor) over(old Cursor) Cursor {
+	if c.Stuck.Seq == 0 && c.Seq < old.Stuck.Seq {
+		c.Stuck = old.Stuck
+	}
+	return c
 }
 
 // Log is the message log to which the cursors refer.
@@ -118,7 +136,7 @@ func (t *Table) setLocked(user string, to Cursor) (accepted bool) {
 		return false
 	}
 	if old.Seq <= to.Seq {
-		t.dirty[user] = to
+		t.dirty[user] = to.over(old)
 	}
 	if len(t.dirty) >= dirtySoon {
 		t.writeSoon()
@@ -182,7 +200,7 @@ func (t *Table) Load(ctx context.Context, users ...string) (map[string]Cursor, e
 			c = r.Cursor
 		}
 		c.IdleUpto = r.IdleUpto
-		cursors[user] = c
+		cursors[user] = c.over(r.Cursor)
 	}
 	return cursors, err
 }

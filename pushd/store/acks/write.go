@@ -120,7 +120,7 @@ func (t *Table) swap(ctx context.Context, users []string, stored map[string]reco
 			continue
 		}
 		old := stored[user]
-		merged := to
+		merged := to.over(old.Cursor)
 		if old.Seq <= to.Seq && to.Seq < old.IdleUpto {
 			merged.IdleUpto = old.IdleUpto
 		}

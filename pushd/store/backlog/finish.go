@@ -9,14 +9,9 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
-	"github.com/pushfleet/pushfleet/pushd/store/acks"
 	"github.com/pushfleet/pushfleet/pushd/store/provision"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
-
-// cursorLagMax is how far the cursor of a user without a backlog may be behind the log. An old cursor would
-// cause a needless gap once the messages around it have expired.
-const cursorLagMax = 10_000
 
 // limits describes which messages the store may have lost.
 type limits struct {
@@ -64,6 +59,9 @@ func (r *Reader) finish(ctx context.Context, q *request, l limits) error {
 	}
 	if q.Floor && (!q.Uncounted || len(got.Messages) == 0) { // an empty read only advances an old cursor
 		r.countAttempt(q.To, q.cursor, got)
+	}
+	if q.resumed != nil && len(got.Messages) > 0 {
+		r.countResume(q)
 	}
 	// A handler that hangs on one message has never seen the later ones. The gap repeats until it is acknowledged.
 	got.Missed = got.Missed || got.Parked > 0
@@ -169,32 +167,4 @@ func (q *request) merge() {
 		}
 		bytes += len(got.Messages[i].Data)
 	}
-}
-
-// countAttempt records a delivery attempt for a user's unacknowledged messages, or parks them after inbox.tries_max.
-func (r *Reader) countAttempt(user string, cursor acks.Cursor, got *store.Batch) {
-	n := len(got.Messages)
-	switch {
-	case n == 0:
-		if cursor.Seq > 0 && cursor.Parked == 0 && got.Upto > cursor.Seq+cursorLagMax {
-			r.cursors.Set(user, acks.Cursor{Seq: got.Upto})
-		}
-		return
-	case cursor.Tries == 0 || cursor.Top < got.Messages[0].Seq:
-		cursor.Tries, cursor.Top = 0, got.Messages[n-1].Seq
-	}
-	cursor.Tries++
-	if cursor.Tries <= r.client.Knobs.Tries.Get() {
-		r.cursors.Set(user, cursor)
-		return
-	}
-	old := 0
-	for old < n && got.Messages[old].Seq <= cursor.Top {
-		r.config.Parked(user, &got.Messages[old])
-		old++
-	}
-	got.Messages, got.From = got.Messages[old:], cursor.Top
-	got.Parked += int64(old)
-	atomic.AddUint64(&r.count.totals.Parked, uint64(old))
-	r.cursors.Set(user, acks.Cursor{Seq: cursor.Top, Parked: got.Parked})
 }

@@ -207,6 +207,7 @@ func (r *Reader) serve(ctx context.Context, asks []store.Ask) {
 	}
 	if err == nil {
 		r.checkDeleted(ctx, requests, limits.first)
+		r.loadStuck(ctx, requests)
 	}
 	for _, q := range requests {
 		if isSet(q.Canceled) { // its parts may be incomplete

@@ -34,6 +34,36 @@ func TestAcknowledgedMessagesAreNotSentAgain(t *testing.T) {
 	x.Expect(x.Fetch("alice", -1), "3")
 }
 
+func TestMessageThatBlocksAResumingClientIsParked(t *testing.T) {
+	x := inboxtest.Open(t, inboxtest.NewServer(t), "inbox.tries_max", "3")
+	for _, data := range []string{"good", "bad", "later"} {
+		x.Store("alice", "", data)
+	}
+	all := x.Fetch("alice", -1).Messages
+	f := func(gap bool, want ...string) {
+		t.Helper()
+		got := x.Fetch("alice", int64(all[0].Seq))
+		x.Acks.Ack("alice", all[0].Seq) // as every reconnect does
+		x.Expect(got, want...)
+		if got.Missed != gap || (got.Parked > 0) != gap {
+			t.Errorf("got the gap %t with %d parked, want %t", got.Missed, got.Parked, gap)
+		}
+	}
+	for range 5 { // Tabs that resume from the same position, and handle the messages.
+		f(false, "bad", "later")
+		x.Acks.Ack("alice", all[2].Seq)
+	}
+	for range 3 {
+		f(false, "bad", "later")
+		x.Acks.FlushAcks(t.Context())
+	}
+	f(true, "later")
+	f(true, "later")
+	if n := x.Figures().Parked; n != 1 {
+		t.Errorf("%d messages count as parked, want 1", n)
+	}
+}
+
 func TestUnacknowledgedMessagesAreParked(t *testing.T) {
 	x := inboxtest.Open(t, inboxtest.NewServer(t), "inbox.tries_max", "3")
 	x.Store("alice", "", "1")

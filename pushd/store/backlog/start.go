@@ -13,9 +13,10 @@ import (
 type request struct {
 	store.Ask
 	parts    []*part
-	cursor   acks.Cursor // with Ask.Floor
-	upto     uint64      // the response must be complete up to here, because later messages are delivered live
-	idleUpto uint64      // the user had no message from the start up to here
+	cursor   acks.Cursor  // with Ask.Floor
+	resumed  *acks.Cursor // set by loadStuck if the read is a delivery attempt for a client with a position
+	upto     uint64       // the response must be complete up to here, because later messages are delivered live
+	idleUpto uint64       // the user had no message from the start up to here
 	got      *store.Batch
 }
 

@@ -34,7 +34,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 		Trim: r.Int(knob.Spec{Name: "inbox.trim_max", Unit: "messages", Risk: knob.High,
 			Help: `Maximum number of stored messages that may be deleted when you lower "inbox.messages_max", "inbox.age_max" or "inbox.bytes_max". If more would be deleted, the store keeps its old limits.`}, 0, 0, 1<<40),
 		Tries: r.Int(knob.Spec{Name: "inbox.tries_max", Unit: "deliveries", Risk: knob.Low,
-			Help: `Maximum number of times that stored messages are delivered to a user who reconnects without a position and does not acknowledge them. After that, the messages are not delivered again, and are reported as "parked".`}, 10, 1, 1_000_000),
+			Help: `Maximum number of times that stored messages are delivered to a user who reconnects and does not acknowledge them. After that, the messages are not delivered again, and are reported as "parked".`}, 10, 1, 1_000_000),
 		Timeout: r.Duration(knob.Spec{Name: "inbox.timeout", Risk: knob.Low,
 			Help: `How long a publisher waits for the store to accept a message. After this time, the message is refused with the reason "store".`},
 			5*time.Second, 10*time.Millisecond, 30*time.Second),

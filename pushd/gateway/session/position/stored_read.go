@@ -1,6 +1,7 @@
 package position
 
 import (
+	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
@@ -121,7 +122,12 @@ func (r *backlog) fetch(slot uint32, c *conn.Conn, b *mailbox) {
 		q.Followers = r.tracker.follows.followers(slot)
 		if q.Floor {
 			q.To = store.GroupsOf(follower)
+		} else if i := slices.IndexFunc(q.Followers, func(u string) bool { return r.shards.shardOf(u) == b.shard }); i >= 0 {
+			q.To = store.GroupsOf(q.Followers[i]) // whose cursor counts the delivery attempts
 		}
+	}
+	if q.First && !q.Floor && q.To != "" {
+		q.Others = max(0, len(r.node.Router.Sessions(store.UserOf(q.To)))-1)
 	}
 	if r.store.Inbox.Read(q) {
 		b.Sent()

@@ -1,0 +1,87 @@
+package backlog
+
+import (
+	"context"
+	"slices"
+	"sync/atomic"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/acks"
+)
+
+// cursorLagMax is how far the cursor of a user without a backlog may be behind the log. An old cursor would
+// cause a needless gap once the messages around it have expired.
+const cursorLagMax = 10_000
+
+// countAttempt records a delivery attempt for a user's unacknowledged messages, or parks them after inbox.tries_max.
+func (r *Reader) countAttempt(user string, cursor acks.Cursor, got *store.Batch) {
+	n := len(got.Messages)
+	switch {
+	case n == 0:
+		if cursor.Seq > 0 && cursor.Parked == 0 && got.Upto > cursor.Seq+cursorLagMax {
+			r.cursors.Set(user, acks.Cursor{Seq: got.Upto})
+		}
+		return
+	case cursor.Tries == 0 || cursor.Top < got.Messages[0].Seq:
+		cursor.Tries, cursor.Top = 0, got.Messages[n-1].Seq
+	}
+	cursor.Tries++
+	if cursor.Tries <= r.client.Knobs.Tries.Get() {
+		r.cursors.Set(user, cursor)
+		return
+	}
+	old := 0
+	for old < n && got.Messages[old].Seq <= cursor.Top {
+		r.config.Parked(user, &got.Messages[old])
+		old++
+	}
+	got.Messages, got.From = got.Messages[old:], cursor.Top
+	got.Parked += int64(old)
+	atomic.AddUint64(&r.count.totals.Parked, uint64(old))
+	r.cursors.Set(user, acks.Cursor{Seq: cursor.Top, Parked: got.Parked})
+}
+
+// loadStuck loads the cursors of the clients that resume from a position and have missed messages. If that fails,
+// they get their messages, and the attempt is not counted.
+func (r *Reader) loadStuck(ctx context.Context, requests []*request) {
+	var resuming []*request
+	var users []string
+	for _, q := range requests {
+		isAttempt := q.First && !q.Floor && !q.Look && !q.Uncounted && !q.Group && q.To != ""
+		if isAttempt && slices.ContainsFunc(q.parts, func(p *part) bool { return len(p.messages) > 0 }) {
+			resuming = append(resuming, q)
+			users = append(users, q.To)
+		}
+	}
+	if len(users) == 0 {
+		return
+	}
+	cursors, err := r.cursors.Load(ctx, users...)
+	if err != nil {
+		return
+	}
+	for _, q := range resuming {
+		q.resumed = new(cursors[q.To])
+	}
+}
+
+// countResume records a delivery attempt for the first message after a client's position, and parks it after
+// inbox.tries_max. The client has handled all earlier messages, so the later ones are not to blame. The user's
+// acknowledgement does not move, because their other devices may be able to handle the message.
+func (r *Reader) countResume(q *request) {
+	got, cursor := q.got, *q.resumed
+	first, stuck := &got.Messages[0], &cursor.Stuck
+	if stuck.Seq != first.Seq {
+		*stuck = acks.Stuck{Seq: first.Seq}
+	}
+	stuck.Tries++
+	if !stuck.Parked && stuck.Tries > r.client.Knobs.Tries.Get()+int64(q.Others) {
+		stuck.Parked = true
+		r.config.Parked(q.To, first)
+		atomic.AddUint64(&r.count.totals.Parked, 1)
+	}
+	r.cursors.Set(q.To, cursor)
+	if stuck.Parked {
+		got.Messages, got.From, got.Parked = got.Messages[1:], first.Seq, 1
+	}
+}
