@@ -83,7 +83,7 @@ func (f *filler) fill(ctx context.Context) error {
 			if ctx.Err() != nil || f.closed() {
 				return ctx.Err()
 			}
-			if !f.isOwn(entry) {
+			if !f.subscription.client.isOwn(entry) {
 				if err := f.options.OnMessage(ctx, entry.Message); err != nil {
 					return err
 				}
@@ -103,8 +103,7 @@ func (f *filler) closed() bool {
 }
 
 // isOwn reports whether the publisher has left this client out.
-func (f *filler) isOwn(entry pageEntry) bool {
-	c := f.subscription.client
+func (c *Client) isOwn(entry pageEntry) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return slices.Contains(c.ids, entry.Except)

@@ -56,15 +56,21 @@ func (m *merger) deliver(ctx context.Context, message Message) error {
 		return nil
 	}
 	err := m.options.OnMessage(ctx, message)
-	if err != nil || message.ID == "" && message.StoreSeq == 0 {
-		return err
+	if err == nil {
+		m.remember(message)
+	}
+	return err
+}
+
+func (m *merger) remember(message Message) {
+	if message.ID == "" && message.StoreSeq == 0 {
+		return
 	}
 	m.recent = append(m.recent, delivered{message.ID, message.StoreSeq, message.Time})
 	if len(m.recent) > seenMax {
 		m.advance(m.recent[0])
 		m.recent = m.recent[1:]
 	}
-	return nil
 }
 
 // catchUp delivers the history that is new, and passes the gap on unless the history is all that was missing.
@@ -90,7 +96,9 @@ func (m *merger) catchUp(ctx context.Context, gap frame) error {
 			if !m.started {
 				m.subscription.holdBefore(stored.Seq)
 			}
-			if err := m.deliver(ctx, stored.Message); err != nil {
+			if m.started && m.subscription.client.isOwn(stored) { // the application has shown its own line already
+				m.remember(stored.Message)
+			} else if err := m.deliver(ctx, stored.Message); err != nil {
 				m.needsGap = missed
 				return err
 			}

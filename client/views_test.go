@@ -15,8 +15,9 @@ const storedGap = `{"type":"gap","reason":"replay","after":"e-0-1-1"}`
 type historyRoom struct {
 	recorder
 	line  *end
-	lines int // that were stored
-	kept  int // the store keeps so many
+	lines int            // that were stored
+	own   map[int]string // the except of some lines
+	kept  int            // the store keeps so many
 }
 
 func openHistoryRoom(w *world, kept int) *historyRoom {
@@ -45,7 +46,7 @@ func (r *historyRoom) serve() {
 		first := max(int(c.After), r.lines-r.kept) + 1
 		var messages []string
 		for seq := first; seq <= r.lines; seq++ {
-			messages = append(messages, fmt.Sprintf(`{"seq":%d,"data":%d}`, seq, seq))
+			messages = append(messages, fmt.Sprintf(`{"seq":%d,"data":%d,"except":%q}`, seq, seq, r.own[seq]))
 		}
 		r.line.say(fmt.Sprintf(`{"type":"history","ref":%d,"messages":[%s],"missed":%t}`, c.Ref, strings.Join(messages, ","), first > int(c.After)+1))
 	}
@@ -55,6 +56,16 @@ func (r *historyRoom) sendLive(first int) {
 	for seq := first; seq <= r.lines; seq++ {
 		r.line.say(fmt.Sprintf(`{"group":"room","store_seq":%d,"data":%d}`, seq, seq))
 	}
+}
+
+func TestHistoryOmitsOwnLinesAfterAGap(t *testing.T) {
+	inWorld(t, Options{}, func(w *world) {
+		r := openHistoryRoom(w, 100)
+		r.lines, r.own = 4, map[int]string{2: w.ID(), 3: "another/client"}
+		r.line.say(storedGap)
+		r.serve()
+		same(t, r.all(), "1", "3", "4")
+	})
 }
 
 func TestHistoryHidesOnlyAGapThatItFills(t *testing.T) {

@@ -296,14 +296,15 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
     // A view that was closed before it had a group position has missed nothing that its history lacks.
     const pos = handlers.history && handlers.pos?.startsWith("~") ? undefined : handlers.pos;
     const wrapped = (wrappers: SubscriptionOptions): Room => join(name, { ...handlers, ...wrappers, pos, fills: true });
-    if (handlers.history) return withHistory(wrapped, handlers, () => closed);
+    const isOwn = (message: Frame): boolean => rooms.ids.includes(message.except ?? "");
+    if (handlers.history) return withHistory(wrapped, handlers, () => closed, isOwn);
     // The part after "~" is the connection's position, EPOCH-N-USER-GROUPS.
     const storeSeq = Number(handlers.pos?.split("~")[1]?.split("-")[3]);
     if (!storeSeq) return join(name, handlers);
     return withMissed(wrapped, handlers, () => closed, {
       after: storeSeq,
       read: after => read(name, { after, resume: true }),
-      isOwn: (message: Frame) => rooms.ids.includes(message.except ?? ""),
+      isOwn,
     });
   }
 

@@ -58,16 +58,17 @@ class Delivered {
 }
 
 /** Subscribes with handlers that get the group's history first, and the missed part of it after each gap. */
-export function withHistory<T extends WithHistory>(subscribe: (handlers: SubscriptionOptions) => T, options: SubscriptionOptions, disconnected: () => boolean): T {
+export function withHistory<T extends WithHistory>(subscribe: (handlers: SubscriptionOptions) => T, options: SubscriptionOptions, disconnected: () => boolean, isOwn: (message: Message) => boolean): T {
   const turn = inTurn(), delivered = new Delivered(), failed = new Set<number | undefined>();
   const owed = new WeakSet<Gap>(); // gaps whose report has failed, which a retry could not tell from the history
   let current = false, closed = false;
+  let loaded = false; // from then on, the page has shown its own lines, which the publisher sends with `except`
   let failedAfter: number | undefined; // the position before the first message of the history whose handler has failed
   const stopped = (): boolean => closed || disconnected();
 
   async function deliver(message: Message): Promise<void> {
     if (stopped() || delivered.isRecent(message) || delivered.isEarlier(message) && !failed.has(message.storeSeq)) return;
-    await options.onMessage?.(message);
+    if (!loaded || !isOwn(message)) await options.onMessage?.(message);
     delivered.add(message);
   }
 
@@ -99,6 +100,7 @@ export function withHistory<T extends WithHistory>(subscribe: (handlers: Subscri
       const page = await readPage();
       if (page) await deliverPage(page);
     }
+    loaded = true;
   }
 
   /** Reports whether the store has deleted lines before the view got them. It deletes the oldest lines first. */

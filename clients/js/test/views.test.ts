@@ -8,7 +8,7 @@ const page = { messages: [1, 2, 3].map(seq => ({ seq, data: seq })), more: false
 const room = { ready: Promise.resolve(), pos: "g~e-0-0-9", close: () => undefined, history: () => Promise.resolve(page) };
 
 test("a room's position stays before a line of the history whose handler is running", async () => {
-  const view = withHistory(() => room, { onMessage: m => m.data === 2 ? new Promise(() => undefined) : undefined }, () => false);
+  const view = withHistory(() => room, { onMessage: m => m.data === 2 ? new Promise(() => undefined) : undefined }, () => false, () => false);
   await settle();
   assert.equal(view.pos, "g~history-0-0-1");
 });
@@ -19,12 +19,25 @@ test("a failed line holds the position, and the later lines arrive", async t => 
     if (m.data === 2) throw new Error("failed");
     seen.push(m.data);
   };
-  const view = withHistory(() => room, { onMessage }, () => false);
+  const view = withHistory(() => room, { onMessage }, () => false, () => false);
   await view.ready;
   let handlers: SubscriptionOptions = {};
   const resumed = withMissed(wrappers => { handlers = wrappers; return room; }, { pos: "saved", onMessage }, () => false, { after: 0, read: room.history, isOwn: () => false });
   await handlers.onMessage?.({ data: 4 });
   assert.deepEqual([seen, view.pos, resumed.pos, uncaught.mock.callCount()], [[1, 3, 1, 3, 4], "g~history-0-0-1", "saved", 2]);
+});
+
+test("after a gap, the history omits the lines that were sent with except", async () => {
+  const messages = [{ seq: 1, data: "own, earlier" }], seen: unknown[] = [];
+  let handlers: SubscriptionOptions = {};
+  const subscribe = (wrappers: SubscriptionOptions): typeof room => {
+    handlers = wrappers;
+    return { ...room, history: () => Promise.resolve({ ...page, messages: messages as never }) };
+  };
+  await withHistory(subscribe, { onMessage: m => seen.push(m.data) }, () => false, m => String(m.data).startsWith("own")).ready;
+  messages.push({ seq: 2, data: "own" }, { seq: 3, data: "other" });
+  await handlers.onGap?.({ reason: "replay" });
+  assert.deepEqual(seen, ["own, earlier", "other"]);
 });
 
 for (const gap of [{ reason: "ttl" }, { reason: "parked" }, { reason: "replay", after: "e-0-1", pos: "e-0-5" }]) {
@@ -76,7 +89,7 @@ async function historyView(kept: number, options: SubscriptionOptions = {}): Pro
     live = handlers as Required<SubscriptionOptions>;
     return { ...room, history };
   };
-  await withHistory(subscribe, { onMessage: m => { if (m.storeSeq) seen.push(m.data); }, onGap: gap => seen.push(gap.reason), ...options }, () => false).ready;
+  await withHistory(subscribe, { onMessage: m => { if (m.storeSeq) seen.push(m.data); }, onGap: gap => seen.push(gap.reason), ...options }, () => false, () => false).ready;
   return { lines, seen, live };
 }
 const storedGap = { reason: "replay", after: "e-0-1-1" };
