@@ -45,6 +45,15 @@ func TestSSEClient(t *testing.T) {
 	testClient(t, "node", "testdata/sse.mjs")
 }
 
+func TestSSEClientReplacesAFailingMessageWithAGap(t *testing.T) {
+	t.Parallel()
+	need(t, "node")
+	out, err := exec.Command("node", "testdata/sse-attempts.mjs").CombinedOutput()
+	if want := "gap after 20 failures\nmessage e-2\n"; err != nil || string(out) != want {
+		t.Errorf("got %q and %v, want %q", out, err, want)
+	}
+}
+
 // testClient tests a program that takes a URL and a token file, and prints the lines of Demo.java.
 func testClient(t *testing.T, command ...string) {
 	secret := newSecret()
@@ -116,6 +125,17 @@ func testClient(t *testing.T, command ...string) {
 		if p.process.Log.Find("message later") != "" {
 			p.t.Error("the client has skipped the message whose handler failed")
 		}
+	})
+	strict := startNode(t, "--inbox", "1", "--auth", "jwt", "--auth-jwt-hs256-secret-file", newFile(t, secret), "--knob", "inbox.tries_max=1")
+	f("parked", func(p *phone) {
+		p.node = &testprogram.Node{T: p.t, Dir: strict.Dir, HTTP: strict.HTTP}
+		p.proxy = newProxy(p.t, p.node.ClientAddress())
+		p.store("good", `{"text":"good"}`)
+		p.store("bad", "null")
+		p.store("later", `{"text":"later"}`)
+		p.start(time.Hour)
+		p.await("message later")
+		p.await("gap")
 	})
 }
 

@@ -219,3 +219,25 @@ db.rollback()
 		t.Errorf("in the end, the outbox has %q", got)
 	}
 }
+
+func TestOutboxPassesRowsThatCannotBePublished(t *testing.T) {
+	t.Parallel()
+	database := filepath.Join(t.TempDir(), "shop.db")
+	runPython(t, "import sqlite3, outbox\ndb = sqlite3.connect('"+database+"')\n"+`db.execute(outbox.SCHEMA)
+with db:
+    outbox.enqueue(db, "large", {"user": "alice", "data": "x" * 16_000_000})
+    db.execute("INSERT INTO outbox (id, message) VALUES ('damaged', '{')")
+    outbox.enqueue(db, "later", {"user": "alice", "data": 1})`)
+	node := startNode(t, "--inbox", "1")
+	var private string // serveAPI would hide how the node refuses a large body
+	node.Eventually("the node has logged its addresses", func() bool {
+		log, _ := os.ReadFile(filepath.Join(node.Dir, "log"))
+		_, rest, found := strings.Cut(string(log), " private=")
+		private, _, _ = strings.Cut(rest, " ")
+		return found
+	})
+	relay := testprogram.Run(t, python(t, "outbox.py", database, "http://"+private))
+	awaitLine(t, relay, "large was refused", "413")
+	awaitLine(t, relay, "later is stored")
+	awaitUnacknowledged(node, "alice", "later")
+}

@@ -16,6 +16,9 @@ public abstract class PushClient {
 
     /** The position after the last handled frame. Save it to resume after a restart of the app. */
     public volatile String position = "";
+    /** After this many failures in a row, a message is replaced by a gap. A node parks most stored messages sooner. */
+    private static final int ATTEMPTS_MAX = 20;
+    private int attempts;
     private final OkHttpClient http = new OkHttpClient.Builder().pingInterval(25, TimeUnit.SECONDS).build();
 
     /** Blocks until the node refuses the client, and returns the close code. Interrupt the thread to stop. */
@@ -67,8 +70,10 @@ public abstract class PushClient {
     }
 
     private synchronized void receive(JSONObject frame) throws Exception {
-        if (!frame.has("type")) handleMessage(frame);
-        if (frame.optString("type").equals("gap")) handleGap();
+        boolean isMessage = !frame.has("type");
+        if (isMessage && ++attempts <= ATTEMPTS_MAX) handleMessage(frame);
+        else if (isMessage || frame.optString("type").equals("gap")) handleGap();
+        if (isMessage || frame.optString("reason").equals("parked")) attempts = 0;
         position = frame.optString("pos", position);
     }
 }

@@ -3,23 +3,27 @@
 /**
  * @typedef {object} App
  * @property {() => Promise<string>} token fetches a token from your back end, before each connection
- * @property {(message: any) => void} handleMessage if this throws, the message arrives again, and later messages wait
- * @property {() => void} handleGap reloads your state, because messages may be missing
+ * @property {(message: any) => unknown} handleMessage may be async; if it fails, the message arrives again, and later messages wait
+ * @property {() => unknown} handleGap may be async; reloads your state, because messages may be missing
  * @property {(reason: string) => void} offline reports why there is no connection; the client tries again
  * @property {string} position the ID of the last handled event, or ""; save it to resume after a restart
  */
+
+/** After this many failures in a row, a message is replaced by a gap. A node parks most stored messages sooner. */
+const ATTEMPTS_MAX = 20;
 
 /**
  * Runs until the node refuses the client or the signal aborts, and resolves with the reason.
  * @param {string} url @param {App} app @param {AbortSignal} [signal] @returns {Promise<string>}
  */
 export async function listen(url, app, signal) {
+  const handle = handler(app);
   let failures = 0;
   while (!signal?.aborted) {
     const start = Date.now();
     try {
       const address = `${url}?token=${await app.token()}`;
-      const close = await receive(address, app, signal);
+      const close = await receive(address, app, handle, signal);
       if (close?.code >= 4000 && close.code < 4100) return close.reason;
       // EventSource hides the response to a failed request, so a poll finds the cause.
       const reason = close?.reason ?? await refusal(await poll(address, app.position));
@@ -36,43 +40,60 @@ export async function listen(url, app, signal) {
 }
 
 /**
+ * Returns a function that passes a frame to the app, and then advances the position.
+ * @param {App} app @returns {(frame: any) => Promise<void>}
+ */
+function handler(app) {
+  let attempts = 0;
+  return async frame => {
+    if (frame.type === "gap") await app.handleGap();
+    if (!frame.type) await (++attempts > ATTEMPTS_MAX ? app.handleGap() : app.handleMessage(frame));
+    if (!frame.type || frame.reason === "parked") attempts = 0;
+    if (frame.pos) app.position = frame.pos;
+  };
+}
+
+/**
  * Handles the events of one connection, and resolves with its close frame if it had one.
- * @param {string} address @param {App} app @param {AbortSignal} [signal]
+ * @param {string} address @param {App} app @param {(frame: any) => Promise<void>} handle @param {AbortSignal} [signal]
  * @returns {Promise<{code: number, reason: string} | undefined>}
  */
-function receive(address, app, signal) {
+function receive(address, app, handle, signal) {
   const source = new EventSource(`${address}&ping=text&last=${app.position}`);
   const acknowledge = acknowledger(address, app);
   let silenceMs = 15_000;
   let timer;
+  let handled = Promise.resolve(); // after a failure it stays rejected, so no later frame is handled
   return new Promise((resolve, reject) => {
     const end = (settle, value) => {
       source.close(); // it would otherwise reconnect with the old token
       clearTimeout(timer);
       signal?.removeEventListener("abort", stop);
-      settle(value);
+      handled.then(() => settle(value), reject); // the next connection needs the final position
     };
     const stop = () => end(resolve, { code: 1000, reason: "stopped" });
     const watch = () => {
       clearTimeout(timer);
       timer = setTimeout(end, silenceMs, reject, new Error("no heartbeat"));
     };
-    const handle = event => {
+    const enqueue = event => {
       if (source.readyState === EventSource.CLOSED) return;
       try {
         const frame = JSON.parse(event.data);
         if (frame.type === "close") return end(resolve, frame);
         if (frame.ping_ms) silenceMs = 2 * frame.ping_ms + 5000;
         watch();
-        if (frame.type === "gap") app.handleGap();
-        if (!frame.type) app.handleMessage(frame);
-        if (frame.pos) app.position = frame.pos;
-        if (frame.type === "gap" || !frame.type) acknowledge();
+        handled = handled.then(async () => {
+          if (signal?.aborted) return;
+          await handle(frame);
+          if (frame.type === "gap" || !frame.type) acknowledge();
+        });
+        handled.catch(error => end(reject, error));
       } catch (error) {
         end(reject, error);
       }
     };
-    for (const type of ["hello", "message", "gap", "ping", "close"]) source.addEventListener(type, handle);
+    for (const type of ["hello", "message", "gap", "ping", "close"]) source.addEventListener(type, enqueue);
     source.onerror = () => end(resolve, undefined);
     signal?.addEventListener("abort", stop);
     watch();

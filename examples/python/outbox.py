@@ -26,12 +26,20 @@ def enqueue(db: sqlite3.Connection, message_id: str, message: Json) -> None:
     db.execute("INSERT INTO outbox (id, message) VALUES (?, ?)", (message_id, json.dumps(message)))
 
 
+def _parse(text: str) -> Json:
+    """Refuses a damaged row as the node would, so that it does not block the later rows."""
+    try:
+        return {**json.loads(text)}
+    except (ValueError, TypeError) as error:
+        raise Refused(400, f"the row is not a JSON object: {error}") from None
+
+
 def relay(db: sqlite3.Connection, url: str, api_token: str = "") -> int:
     """Publishes the oldest committed rows in order, and returns their number."""
     rows = db.execute("SELECT id, message FROM outbox WHERE error IS NULL ORDER BY rowid LIMIT 100").fetchall()
     for message_id, text in rows:
         try:
-            result = publish(url, {**json.loads(text), "id": message_id, "class": "stored"}, api_token)
+            result = publish(url, {**_parse(text), "id": message_id, "class": "stored"}, api_token)
         except Refused as refusal:
             if refusal.status not in (400, 413):
                 raise  # the URL or the token is wrong, so the row must wait

@@ -1,10 +1,12 @@
 """Signs tokens, publishes messages and verifies webhooks for pushfleet. Needs Python 3.10."""
 
 import base64
+import contextlib
 import hmac
 import http.client
 import json
 import random
+import ssl
 import time
 import urllib.error
 import urllib.request
@@ -55,6 +57,31 @@ class Refused(Exception):
         self.status = status
 
 
+class _EarlyResponse(http.client.HTTPConnection):
+    """Reads the response even if the server has stopped reading the request, as it does to refuse a large body."""
+
+    def send(self, data: Any) -> None:
+        if self.sock is None:
+            self.connect()
+        with contextlib.suppress(BrokenPipeError, ConnectionResetError, ssl.SSLEOFError):
+            super().send(data)
+
+
+class _EarlyResponseTLS(_EarlyResponse, http.client.HTTPSConnection):
+    pass
+
+
+class _Handler(urllib.request.HTTPSHandler, urllib.request.HTTPHandler):
+    def http_open(self, req: urllib.request.Request) -> http.client.HTTPResponse:
+        return self.do_open(_EarlyResponse, req)
+
+    def https_open(self, req: urllib.request.Request) -> http.client.HTTPResponse:
+        return self.do_open(_EarlyResponseTLS, req)
+
+
+_OPENER = urllib.request.build_opener(_Handler)
+
+
 def publish(url: str, message: Json, api_token: str = "") -> Json:
     """Publishes a message, and returns the node's result.
 
@@ -69,7 +96,7 @@ def publish(url: str, message: Json, api_token: str = "") -> Json:
     while True:
         wait = random.uniform(backoff / 2, backoff)
         try:
-            with urllib.request.urlopen(request, timeout=15) as response:
+            with _OPENER.open(request, timeout=15) as response:
                 result: Json = json.load(response)
             if _is_final(result):
                 return result

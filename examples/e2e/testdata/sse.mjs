@@ -10,7 +10,10 @@ const [url, tokenFile] = process.argv.slice(2);
 const reason = await listen(url, {
   position: "",
   token: async () => readFileSync(tokenFile, "utf8").trim(),
-  handleMessage: message => console.log(`message ${message.data.text}`),
+  handleMessage: async message => {
+    await new Promise(resolve => setImmediate(resolve));
+    console.log(`message ${message.data.text}`);
+  },
   handleGap: () => console.log("gap"),
   offline: reason => console.log(`offline: ${reason}`),
 });
