@@ -3,6 +3,9 @@
 # "ticket" does not. Each says which command to begin with. Every problem that
 # pushctl status shows on a node has an alert here; see internal/health.
 #
+# They work at scrape intervals up to 60 s. A short window may then hold fewer
+# than the two samples that rate needs, so irate takes the last two instead.
+#
 # The jobs are called pushd and keeper, as in ../provisioning/prometheus.yml.
 groups:
   - name: pushfleet-users
@@ -74,7 +77,7 @@ groups:
           runbook: "pushctl undrain lets a node accept clients again"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetConnectionsFalling
-        expr: 2 * sum by (job, group) (pushd_connections unless ignoring (proto) pushd_shadow == 1) <= (sum by (job, group) (min_over_time(pushd_connections[1m] offset 3m) unless ignoring (proto) pushd_shadow offset 3m == 1) >= 20)
+        expr: 2 * sum by (job, group) (pushd_connections unless ignoring (proto) pushd_shadow == 1) <= (sum by (job, group) (min_over_time(pushd_connections[2m] offset 3m) unless ignoring (proto) pushd_shadow offset 3m == 1) >= 20)
         for: 1m
         labels: {severity: ticket}
         annotations:
@@ -82,7 +85,7 @@ groups:
           runbook: "pushctl closed shows why they ended; then test the public address with pushctl check URL"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetPublisherStopped
-        expr: 4 * sum by (job, group, token) (rate(pushd_api_messages_total[1m])) < (min_over_time((sum by (job, group, token) (rate(pushd_api_messages_total[1m])))[10m:1m] offset 5m) >= 1)
+        expr: 4 * sum by (job, group, token) (rate(pushd_api_messages_total[1m]) or irate(pushd_api_messages_total[3m])) < (min_over_time((sum by (job, group, token) (rate(pushd_api_messages_total[1m]) or irate(pushd_api_messages_total[3m])))[10m:1m] offset 5m) >= 1)
         for: 2m
         labels: {severity: ticket}
         annotations:
@@ -132,7 +135,7 @@ groups:
           runbook: "pushctl stats shows which node; check that it is running and that its port 7405 is reachable"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetInboxRefuses
-        expr: rate(pushd_inbox_refused_total[1m]) > 0
+        expr: (rate(pushd_inbox_refused_total[1m]) or irate(pushd_inbox_refused_total[3m])) > 0
         for: 2m
         labels: {severity: page}
         annotations:
@@ -247,7 +250,7 @@ groups:
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetTimeToCap
         expr: >
-          (pushd_memory_message_max_bytes - pushd_memory_message_bytes) / (deriv(pushd_memory_message_bytes[2m]) > 0) < 300
+          (pushd_memory_message_max_bytes - pushd_memory_message_bytes) / (deriv(pushd_memory_message_bytes[3m]) > 0) < 300
           and pushd_memory_message_bytes > 0.1 * pushd_memory_message_max_bytes
         for: 30s
         labels: {severity: page}
@@ -267,9 +270,9 @@ groups:
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetDrops
         expr: >
-          sum by (job, instance, reason) (rate(pushd_dropped_total{reason!~"coalesced|duplicate|gone|draining"}[1m])) > 1
+          sum by (job, instance, reason) (rate(pushd_dropped_total{reason!~"coalesced|duplicate|gone|draining"}[1m]) or irate(pushd_dropped_total{reason!~"coalesced|duplicate|gone|draining"}[3m])) > 1
           unless on (job, instance, reason) (pushd_dropped_total{reason=~"overflow|ttl|disconnect|closed"} and on (job, instance)
-          (max_over_time(pushd_queued_dropping_connections[1m]) > 0) <= on (job, instance) 0.05 * sum by (job, instance) (pushd_connections))
+          (max_over_time(pushd_queued_dropping_connections[2m]) > 0) <= on (job, instance) 0.05 * sum by (job, instance) (pushd_connections))
         for: 1m
         labels: {severity: ticket}
         annotations:
@@ -277,7 +280,7 @@ groups:
           runbook: "pushctl status suggests a command for this drop reason; pushctl top --by drops lists open connections with drops; pushctl closed --reason slow lists closed connections"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetSlowCloses
-        expr: sum by (job, instance) (rate(pushd_closed_total{reason=~"slow|memory"}[1m])) > 1
+        expr: sum by (job, instance) (rate(pushd_closed_total{reason=~"slow|memory"}[1m]) or irate(pushd_closed_total{reason=~"slow|memory"}[3m])) > 1
         for: 1m
         labels: {severity: ticket}
         annotations:
@@ -305,7 +308,7 @@ groups:
   - name: pushfleet-machine
     rules:
       - alert: PushfleetListenOverflows
-        expr: increase(pushd_listen_overflows_total[2m]) > 0
+        expr: increase(pushd_listen_overflows_total[3m]) > 0
         for: 30s
         labels: {severity: page}
         annotations:
@@ -313,7 +316,7 @@ groups:
           runbook: "pushctl doctor shows whether to raise somaxconn or the backlog; pushctl knob set accept.rate_max spreads out a reconnect storm"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetStandstill
-        expr: rate(pushd_standstill_seconds_total[1m]) > 0.05
+        expr: (rate(pushd_standstill_seconds_total[1m]) or irate(pushd_standstill_seconds_total[3m])) > 0.05
         for: 1m
         labels: {severity: page}
         annotations:
@@ -323,8 +326,8 @@ groups:
       - alert: PushfleetReconnectStorm
         # Half of all connections within a minute, and not just a few.
         expr: >
-          60 * rate(pushd_accepted_total[1m]) > on (job, instance) (0.5 * sum by (job, instance) (pushd_connections))
-          and on (job, instance) rate(pushd_accepted_total[1m]) > 50
+          60 * (rate(pushd_accepted_total[1m]) or irate(pushd_accepted_total[3m])) > on (job, instance) (0.5 * sum by (job, instance) (pushd_connections))
+          and on (job, instance) (rate(pushd_accepted_total[1m]) or irate(pushd_accepted_total[3m])) > 50
         for: 30s
         labels: {severity: page}
         annotations:
@@ -333,8 +336,8 @@ groups:
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetGarbage
         expr: >
-          clamp_max(rate(go_gc_cpu_seconds_total{job=~"pushd|keeper"}[2m]) / rate(process_cpu_seconds_total{job=~"pushd|keeper"}[2m]), 1) > 0.25
-          and rate(process_cpu_seconds_total{job=~"pushd|keeper"}[2m]) > 0.1
+          clamp_max(rate(go_gc_cpu_seconds_total{job=~"pushd|keeper"}[3m]) / rate(process_cpu_seconds_total{job=~"pushd|keeper"}[3m]), 1) > 0.25
+          and rate(process_cpu_seconds_total{job=~"pushd|keeper"}[3m]) > 0.1
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -420,7 +423,7 @@ groups:
   - name: pushfleet-tees
     rules:
       - alert: PushfleetTapDropping
-        expr: sum by (job, instance) (rate(pushd_tap_dropped_total[1m])) > 1
+        expr: sum by (job, instance) (rate(pushd_tap_dropped_total[1m]) or irate(pushd_tap_dropped_total[3m])) > 1
         for: 1m
         labels: {severity: ticket}
         annotations:
@@ -497,7 +500,7 @@ groups:
           runbook: "pushctl status shows the error; correct it, and run pushctl rotate certificate"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#keepers"
       - alert: PushfleetKeeperDiskSlow
-        expr: rate(keeper_log_append_seconds_total[2m]) / (rate(keeper_log_appends_total[2m]) > 0) > 0.1
+        expr: (rate(keeper_log_append_seconds_total[2m]) or irate(keeper_log_append_seconds_total[3m])) / ((rate(keeper_log_appends_total[2m]) or irate(keeper_log_appends_total[3m])) > 0) > 0.1
         for: 2m
         labels: {severity: ticket}
         annotations:

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"regexp"
 	"strings"
 )
 
@@ -43,7 +44,23 @@ func query(expr string) string {
 		"$S", `{job=~"$job",group=~"$group",instance=~"$node"}`,
 		"$s,", `job=~"$job",group=~"$group",instance=~"$node",`,
 		"$G", `{group=~"$group"}`,
-	).Replace(expr)
+	).Replace(atSlowScrapes(expr))
+}
+
+// shortRate matches a rate or an increase whose window may hold only one sample.
+var shortRate = regexp.MustCompile(`\b(rate|increase)\((\w+(?:\$S|\$G|\{[^}]*\}))\[(?:\$__rate_interval|1m)\]\)`)
+
+// atSlowScrapes makes rates fall back on the last two samples of a series that still exists. Grafana derives
+// $__rate_interval from the data source's setting, 15 s by default, whereas Prometheus scrapes every 60 s by default.
+func atSlowScrapes(expr string) string {
+	return shortRate.ReplaceAllStringFunc(expr, func(call string) string {
+		m := shortRate.FindStringSubmatch(call)
+		fallback := "irate(" + m[2] + "[3m])"
+		if m[1] == "increase" {
+			fallback = "idelta(" + m[2] + "[3m]) >= 0" // a restart makes it negative
+		}
+		return "(" + call + " or " + fallback + " and " + m[2] + ")"
+	})
 }
 
 // nodeName is the legend of a series that belongs to one node.

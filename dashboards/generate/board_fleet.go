@@ -93,12 +93,12 @@ func byReason(name, usual string) line {
 
 // nodeChanges marks when a chosen node was changed: its knobs, or its program.
 func nodeChanges(b *board) {
-	changed := `changes(pushd_knob_revision$S[1m]) > 0`
+	changed := `changes(pushd_knob_revision$S[3m]) > 0`
 	if b.name != "tee" { // an experiment changes its shadow's knobs every few seconds
 		changed += ` unless on (job, instance) pushd_shadow$S == 1`
 	}
 	b.knobChanges(changed, "knobs changed on {{node_name}}", "pushctl knob history NAME shows who changed a knob and why")
-	b.mark("upgrades", "blue", `changes(pushd_upgrades_total$S[1m]) > 0`, "{{node_name}} was upgraded", "pushctl timeline shows the versions and who started it")
+	b.mark("upgrades", "blue", `changes(pushd_upgrades_total$S[3m]) > 0`, "{{node_name}} was upgraded", "pushctl timeline shows the versions and who started it")
 }
 
 // quantiles are lines of a histogram over all that the selector chooses.

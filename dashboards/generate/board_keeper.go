@@ -5,7 +5,7 @@ package main
 // node here are of whoever shows a keeper.
 func keeperBoard() *board {
 	b := newBoard("keeper", "Keeper and knobs", "Leadership, knob state of the nodes, rollouts and commit latency.", "keeper_build_info")
-	b.knobChanges(`max(changes(keeper_values_revision$S[1m])) > 0`, "values changed", "pushctl knob history NAME shows who changed a knob and why; pushctl keeper audit lists all changes")
+	b.knobChanges(`max(changes(keeper_values_revision$S[3m])) > 0`, "values changed", "pushctl knob history NAME shows who changed a knob and why; pushctl keeper audit lists all changes")
 	b.add(3, statHeight, figure("Leaders", look{warn: []float64{1}, less: true, about: "Should be 1. See pushctl keeper status."}, `sum(keeper_leader$S)`))
 	b.add(3, statHeight, figure("Healthy keepers", look{about: "As reported by the leader."}, `max(keeper_members{$s,state="ok"})`))
 	b.add(3, statHeight, figure("Revision", look{}, `max(keeper_revision$S)`))

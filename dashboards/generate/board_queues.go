@@ -6,7 +6,7 @@ func queuesBoard() *board {
 	nodeChanges(b)
 	const hour = "3600"
 	wait := `pushd_queued_messages$S / ignoring (window) clamp_min(pushd_delivered_rate{$s,window="10s"}, 1)`
-	drain := `clamp_max(pushd_queued_messages$S / clamp_min(-deriv(pushd_queued_messages$S[1m]), 0.001), ` + hour + `)`
+	drain := `clamp_max(pushd_queued_messages$S / clamp_min(-deriv(pushd_queued_messages$S[3m]), 0.001), ` + hour + `)`
 	used := `pushd_memory_message_bytes$S / pushd_memory_message_max_bytes$S`
 
 	b.add(4, statHeight, figure("Queued messages", look{unit: "short"}, `sum(pushd_queued_messages$S)`))

@@ -29,7 +29,7 @@ func TestGCShareIsLimited(t *testing.T) {
 					continue
 				}
 				seen++
-				if !strings.Contains(target.Expr, "clamp_max(rate(go_gc_cpu_seconds_total") {
+				if !strings.Contains(target.Expr, "clamp_max((rate(go_gc_cpu_seconds_total") {
 					t.Errorf("%s: %q can exceed 100 %%: %s", b.name, p.Title, target.Expr)
 				}
 			}

@@ -144,3 +144,25 @@ func golden(t *testing.T) (names []string) {
 	}
 	return append(names, regexp.MustCompile(`\bpushd_(app|impact)_\w+`).FindAllString(string(reference), -1)...)
 }
+
+// With a scrape every 60 s, a window of a minute has one sample, and Grafana's default $__rate_interval is a minute.
+func TestQueriesWorkAtSlowScrapes(t *testing.T) {
+	files, _ := filepath.Glob("../*.json")
+	short := regexp.MustCompile(`\[(\$__rate_interval|\$__interval|\d+s|[12]m)\]\)( or i(rate|delta)\()?`)
+	found := 0
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, m := range short.FindAllSubmatchIndex(text, -1) {
+			found++
+			if m[4] < 0 {
+				t.Errorf("%s: no fallback for %s", file, text[max(0, m[0]-120):m[1]])
+			}
+		}
+	}
+	if found == 0 {
+		t.Error("no dashboard has a rate")
+	}
+}

@@ -99,7 +99,7 @@ function Board({ board, all, marks }: { board: any; all: Asked[]; marks: number[
 async function changed(board: any): Promise<number[]> {
   const times: number[] = [];
   for (const a of board.annotations.list) {
-    for (const s of await range({ expr: a.expr.replace('[1m]', '[4s]'), legendFormat: '' }, from, to, step)) {
+    for (const s of await range({ expr: a.expr.replace('[3m]', '[4s]'), legendFormat: '' }, from, to, step)) {
       let last = 0;
       for (const [t] of s.values) {
         if (t - last > 2 * step) times.push(t);
