@@ -19,7 +19,7 @@ const (
 )
 
 // All returns the commits of the releases, oldest first.
-func All() []string { return []string{V010, V020, V030, V040} }
+func All() []string { return []string{V010, V020, V030, V040, V050} }
 
 // Programs returns a folder with pushd, pushctl and keeper of a commit. Tests must not change the
 // folder. The test is skipped if the commit has not been built.

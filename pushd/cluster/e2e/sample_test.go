@@ -15,48 +15,72 @@ import (
 	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
 )
 
-// The sample of release 0.4.0 is a host that "pushctl init" made below sampleRoot, and a backup of that host.
+// A sample is a host that "pushctl init" of a release made below sampleRoot, and a backup of that host.
+type sample struct {
+	commit, apiToken string
+	position         string    // of alice, after her second message
+	expires          time.Time // when its messages do
+}
+
 const (
-	sampleFiles   = "../../../internal/compat/testdata/" + testrelease.V040
 	sampleRoot    = "/srv/sample"
 	sampleAddress = "10.78.0.1"
 )
 
+func sampleOf040() sample {
+	return sample{testrelease.V040, "URL2MPCYTYYOR62KP6QZ5WICDU", "rthbz5ezqhc0241p-0-1798561135798113", time.Date(2027, 12, 29, 0, 0, 0, 0, time.UTC)}
+}
+
+// This sample also has the message n0, which is older than bob's follow.
+func sampleOf050() sample {
+	return sample{testrelease.V050, "IIGXB5BL2WY3YAPWBMU36DBWSP", "oc74kowukjc0241p-0-1798715250876008", time.Date(2027, 12, 31, 0, 0, 0, 0, time.UTC)}
+}
+
+func (s sample) file(name string) string { return "../../../internal/compat/testdata/" + s.commit + "/" + name }
+
+func TestHostOfRelease040Opens(t *testing.T) { openSample(t, sampleOf040()) }
+
+func TestHostOfRelease050Opens(t *testing.T) { openSample(t, sampleOf050()) }
+
+func TestBackupOfRelease040Restores(t *testing.T) { restoreSample(t, sampleOf040()) }
+
+func TestBackupOfRelease050Restores(t *testing.T) { restoreSample(t, sampleOf050()) }
+
 // unpackSample puts the sample's files where its configuration expects them.
-func unpackSample(t *testing.T) {
+func unpackSample(t *testing.T, s sample) {
 	testlan.NewDisk(t, filepath.Dir(sampleRoot), "512m")
-	out, err := exec.Command("tar", "-xJf", sampleFiles+"/host.tar.xz", "-C", filepath.Dir(sampleRoot), "--one-top-level="+filepath.Base(sampleRoot)).CombinedOutput()
+	out, err := exec.Command("tar", "-xJf", s.file("host.tar.xz"), "-C", filepath.Dir(sampleRoot), "--one-top-level="+filepath.Base(sampleRoot)).CombinedOutput()
 	if err != nil {
 		t.Fatalf("unpack the sample: %v\n%s", err, out)
 	}
 }
 
-func TestHostOfRelease040Opens(t *testing.T) {
-	unpackSample(t)
+func openSample(t *testing.T, s sample) {
+	unpackSample(t, s)
 	j := newJoined(t, nil)
 	j.flags = nil // the sample has its own key for client tokens
 	j.home = sampleRoot
 	j.config = ".config"
 	j.lan.IP("-n", "n1", "addr", "add", sampleAddress+"/32", "dev", "eth0")
 	j.lan.IP("route", "add", sampleAddress, "via", j.lan.Addr("n1"))
-	j.checkSample(j.bootRoot("n1", sampleRoot), sampleAddress, "a3 a4 a5")
+	j.checkSample(s, j.bootRoot("n1", sampleRoot), sampleAddress, "a3 a4 a5")
 }
 
-func TestBackupOfRelease040Restores(t *testing.T) {
-	unpackSample(t)
+func restoreSample(t *testing.T, s sample) {
+	unpackSample(t, s)
 	j := newJoined(t, nil)
 	j.flags = nil
 	root := j.home + "/restored"
-	restore := []string{"init", "--name", "gw-1", "--root", root, "--restore", sampleFiles + "/fleet.age", "--passphrase-file", sampleRoot + "/etc/pushd/backup-passphrase"}
+	restore := []string{"init", "--name", "gw-1", "--root", root, "--restore", s.file("fleet.age"), "--passphrase-file", sampleRoot + "/etc/pushd/backup-passphrase"}
 	j.refused("start these programs", "n1", restore...)
 	n := j.bootRoot("n1", root)
 	j.says("gw-1", "nodes")
 	j.do("n1", restore...)
 	// After a restore, a client gets a gap and all messages that were unacknowledged in the backup.
-	j.checkSample(n, j.lan.Addr("n1"), "a1 a2 a3 a4 a5")
+	j.checkSample(s, n, j.lan.Addr("n1"), "a1 a2 a3 a4 a5")
 }
 
-func (j *joined) checkSample(n *node, address, forAlice string) {
+func (j *joined) checkSample(s sample, n *node, address, forAlice string) {
 	j.says("8760h", "knob", "export")
 	j.says("https://shop.example", "config", "get", "settings")
 	curl := func(args ...string) string {
@@ -64,14 +88,14 @@ func (j *joined) checkSample(n *node, address, forAlice string) {
 		return string(out)
 	}
 	testlan.Eventually(j.t, "the back end's token works", func() bool {
-		return strings.Contains(curl("-H", "Authorization: Bearer URL2MPCYTYYOR62KP6QZ5WICDU", "https://"+address+":7403/v1/send", "-d", `{"user":"carol","class":"stored","data":1}`), `"seq"`)
+		return strings.Contains(curl("-H", "Authorization: Bearer "+s.apiToken, "https://"+address+":7403/v1/send", "-d", `{"user":"carol","class":"stored","data":1}`), `"seq"`)
 	})
 	testlan.Eventually(j.t, "the node accepts clients", func() bool {
-		s := n.stats()
-		return s != nil && s.Ready()
+		stats := n.stats()
+		return stats != nil && stats.Ready()
 	})
 	// The sample's messages expire after a year. TestStoreWrittenByReleases does not age.
-	if time.Now().After(time.Date(2027, 12, 29, 0, 0, 0, 0, time.UTC)) {
+	if time.Now().After(s.expires) {
 		return
 	}
 	expect := func(user, query, want string) {
@@ -80,7 +104,7 @@ func (j *joined) checkSample(n *node, address, forAlice string) {
 			j.t.Errorf("%s got %q, want %q", user, got, want)
 		}
 	}
-	expect("alice", "&last=rthbz5ezqhc0241p-0-1798561135798113", forAlice)
+	expect("alice", "&last="+s.position, forAlice)
 	expect("bob", "", "n1 n2 n3")
 }
 
