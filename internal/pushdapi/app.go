@@ -12,4 +12,6 @@ type App struct {
 	RefusedBy   map[string]uint64 `json:"refused_by"`         // by the last part of the knob's name
 	Events      *Events           `json:"events,omitempty"`   // nil without a back end of its own
 	Webhooks    *Events           `json:"webhooks,omitempty"` // in the format of a foreign protocol; nil without them
+
+	Service *Service `json:"service,omitempty" added:"6"`
 }

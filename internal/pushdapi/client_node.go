@@ -12,7 +12,7 @@ import (
 // TopQuery asks for the worst connections. Zero values leave the choice to
 // the node.
 type TopQuery struct {
-	By     string // queued, bytes, wait, drain, in, out, drops, rtt
+	By     string // see column.Sortable
 	Window int    // 1, 10 or 100 seconds
 	N      int    // rows
 	Where  string // filter expression, evaluated on the node

@@ -30,7 +30,7 @@ type ConnRow struct {
 	Out        float64  `json:"out"` // messages per second written
 	BytesOut   float64  `json:"bytes_out"`
 	Peak       float64  `json:"peak"`
-	Wait       Estimate `json:"wait"`
+	Wait       Estimate `json:"wait"` // the age at which the client gets its messages, wherever they wait
 	Drain      Estimate `json:"drain"`
 	Drops      uint64   `json:"drops"`
 	RTTSeconds float64  `json:"rtt_seconds,omitempty"` // smoothed RTT at the last heartbeat sweep, 0 if not sampled
@@ -42,6 +42,8 @@ type ConnRow struct {
 	// the age of the oldest, and for Wait. Both are 0 while the client's host acknowledges within a second.
 	UnackedBytes   int64   `json:"unacked_bytes,omitempty"`
 	UnackedSeconds float64 `json:"unacked_seconds,omitempty"`
+
+	Lost float64 `json:"lost,omitempty" added:"6"` // messages per second; see Service
 }
 
 // WaitingBytes returns the bytes in the queue, the kernel and the network.
@@ -134,6 +136,9 @@ type Conn struct {
 	NodeStandstill float64 `json:"node_standstill_max_seconds"`
 	Cause          Cause   `json:"cause"`
 	Labels
+
+	Service *Service `json:"service,omitempty" added:"6"`
+	Harms   []Harm   `json:"harms,omitempty" added:"6"` // empty while the connection is served
 }
 
 // ConnTLS is what client and node have agreed on.

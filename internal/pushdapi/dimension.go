@@ -14,7 +14,7 @@ var figureDimensions = []struct {
 	names     *regexp.Regexp
 	dimension quantity.Dimension
 }{
-	{regexp.MustCompile(`^(cpu|gc|standstill|\w+\.failing)` + windowSuffix + `|^gc$`), quantity.Percent},
+	{regexp.MustCompile(`^(cpu|gc|standstill|untimely|lost|\w+\.failing)` + windowSuffix + `|^(gc|unserved)$`), quantity.Percent},
 	{regexp.MustCompile(`[._]p\d+(` + windowSuffix + `|$)|oldest$|^(standstill\.max|store\.fsync|go\.\w+_max)$`), quantity.Time},
 	{regexp.MustCompile(`^bytes_out` + windowSuffix), quantity.ByteRate},
 	{regexp.MustCompile(`^queued` + windowSuffix), quantity.Count},

@@ -13,6 +13,8 @@ type Impact struct {
 	Nodes     int        `json:"nodes"`               // whose counts it includes
 	Incidents []Incident `json:"incidents,omitempty"` // the largest share first
 	Notices   []Incident `json:"notices,omitempty"`   // changes without evidence of harm
+
+	Acknowledged []Incident `json:"acknowledged,omitempty" added:"6"` // which still last
 }
 
 // Incident is one way in which the users of one application are not served.
@@ -29,6 +31,17 @@ type Incident struct {
 	Symptom bool     `json:"symptom,omitempty"`
 	Next    string   `json:"next,omitempty"`  // the command to run next
 	Nodes   []string `json:"nodes,omitempty"` // that have counted the failures; empty for the fleet as a whole
+
+	Ack *Acknowledged `json:"ack,omitempty" added:"6"`
+}
+
+// Acknowledged says who has acknowledged an incident, and how large the incident was then.
+type Acknowledged struct {
+	By     string    `json:"by"`
+	At     time.Time `json:"at"`
+	Reason string    `json:"reason,omitempty"`
+	Users  int64     `json:"users"`
+	Share  float64   `json:"share"`
 }
 
 // Acknowledgement is the body of POST /v1/impact/ack.
@@ -43,7 +56,7 @@ func (a Acknowledgement) Covers(i *Incident) bool {
 	return (a.App == "" || a.App == i.App) && (a.Code == "" || a.Code == i.Code)
 }
 
-// Acknowledge ends incidents in the whole fleet, and returns them. The current traffic becomes the usual level.
+// Acknowledge stops incidents from counting as problems in the whole fleet, and returns them.
 func (c *Client) Acknowledge(ctx context.Context, a Acknowledgement) (ended []Incident, err error) {
 	err = c.do(ctx, http.MethodPost, "/v1/impact/ack", nil, a, &ended)
 	return ended, err

@@ -1,5 +1,7 @@
 package pushdapi
 
+import "time"
+
 // The requests whose outcomes a node counts.
 const (
 	RequestConnect   = "connect"
@@ -77,9 +79,11 @@ func (w Windows) Plus(o Windows) Windows {
 type HealthInput struct {
 	BroadcastRate                  int64                        // the knob broadcast.rate_max
 	OOMKills                       int64                        // recent crashes that came with an OOM kill on the machine
+	CrashInterval                  time.Duration                // the longest time between two of the recent crashes
 	APIMessages, APIRefusals       []TrafficRow                 // by token
 	APIStrangers                   []TrafficRow                 // refusals that scanners and queries also cause, which APIRefusals omits
 	Failures                       []Series                     // of clients, without Counts
+	Online                         map[string]Online            // by application, where "" is the node
 	GroupMessages                  uint64                       // that had a recipient on this node
 	Acks                           uint64                       // that the store has confirmed
 	TokenApps                      map[string]string            // the application of each token that is limited to one

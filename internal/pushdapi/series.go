@@ -20,7 +20,7 @@ type Series struct {
 	SeriesKey
 	Total  uint64  `json:"-"`
 	Counts Numbers `json:"counts"`           // one for every 5 s, the newest last; earlier counts are 0
-	Users  Numbers `json:"users,omitempty"`  // who had the failure in the last 20 to 30 s; see AddToSketch
+	Users  Numbers `json:"users,omitempty"`  // who had the failure in the last 20 to 30 s, or has it now; see UnservedKinds
 	Source string  `json:"source,omitempty"` // of the latest failure
 	Detail string  `json:"detail,omitempty"` // its error message
 }

@@ -99,6 +99,7 @@ type Stats struct {
 	PublishWaiting int64 `json:"publish_waiting,omitempty" added:"5"` // requests that wait for a publish budget
 
 	UnknownVariables []string `json:"unknown_variables,omitempty" added:"6"` // begin with PUSHD_, but are not settings; at most 32
+	Service          *Service `json:"service,omitempty" added:"6"`           // of all applications; releases up to 0.5.0 omit it
 }
 
 // The values of Stats.Fleet.

@@ -39,6 +39,8 @@ type Watched struct {
 	Owner       string   `json:"owner,omitempty"`       // of the user, when all nodes work
 
 	Store *WatchedStore `json:"store,omitempty"` // nil if the node has no position in a store
+
+	WaitSeconds float64 `json:"wait_seconds,omitempty" added:"6"` // the highest age of its current messages; see ConnRow.Wait
 }
 
 // WatchedStore is the node's progress, at the end, in the shard that stores the user's messages.

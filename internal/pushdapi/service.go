@@ -1,0 +1,117 @@
+package pushdapi
+
+import "time"
+
+// Timely is the age up to which a delivered message counts as on time.
+const Timely = time.Second
+
+// Service is the measure that all instruments read: what clients were owed, what they received, and how late. It
+// describes a connection, an application on a node, or a node. Rates are messages per second.
+type Service struct {
+	Owed      Windows `json:"owed"`
+	Delivered Windows `json:"delivered"`
+	Lost      Windows `json:"lost"` // dropped, reported as a gap, or sent to a group that the client was refused
+	Age       Windows `json:"age"`  // mean seconds from the publish to the client, of the delivered messages
+
+	// A connection has none of these.
+	Timely   Windows       `json:"timely,omitzero"` // the part of Delivered that was at most one second old
+	Users    int64         `json:"users,omitempty"`
+	Unserved int64         `json:"unserved,omitempty"` // the part of Users that is not served now; an estimate above 64
+	Totals   ServiceTotals `json:"totals,omitzero"`
+}
+
+// ServiceTotals are the counters of a Service, since the last start or upgrade.
+type ServiceTotals struct {
+	Owed       uint64            `json:"owed"`
+	Delivered  uint64            `json:"delivered"`
+	Timely     uint64            `json:"timely"`
+	LostBy     map[string]uint64 `json:"lost_by,omitempty"` // by a drop reason, LostInGap or LostUnsubscribed
+	AgeSeconds float64           `json:"age_seconds"`       // of all delivered messages together
+}
+
+// The reasons of a loss, apart from the drop reasons.
+const (
+	LostInGap        = "gap"
+	LostUnsubscribed = "unsubscribed"
+)
+
+// Lost returns the number of lost messages.
+func (t *ServiceTotals) Lost() (n uint64) {
+	for _, count := range t.LostBy {
+		n += count
+	}
+	return n
+}
+
+// Add adds the totals of another loop or application.
+func (t *ServiceTotals) Add(o *ServiceTotals) {
+	t.Owed += o.Owed
+	t.Delivered += o.Delivered
+	t.Timely += o.Timely
+	t.AgeSeconds += o.AgeSeconds
+	for reason, n := range o.LostBy {
+		if t.LostBy == nil {
+			t.LostBy = map[string]uint64{}
+		}
+		t.LostBy[reason] += n
+	}
+}
+
+// Untimely returns the share of the owed messages that were lost, were late or are overdue, over 1, 10 or 100 s.
+func (s *Service) Untimely(seconds int) float64 {
+	return s.shareOfOwed(s.Owed.Of(seconds)-s.Timely.Of(seconds), seconds)
+}
+
+// LostShare returns the share of the owed messages that were lost, over 1, 10 or 100 s.
+func (s *Service) LostShare(seconds int) float64 { return s.shareOfOwed(s.Lost.Of(seconds), seconds) }
+
+// shareOfOwed lets a share fade once less than one message is left in the window.
+func (s *Service) shareOfOwed(rate float64, seconds int) float64 {
+	return min(1, max(0, rate)/max(s.Owed.Of(seconds), 1/float64(seconds)))
+}
+
+// Add adds the service of another node or application. A user on several nodes counts once for each.
+func (s *Service) Add(o *Service) {
+	mean := func(seconds int) float64 {
+		a, b := s.Delivered.Of(seconds), o.Delivered.Of(seconds)
+		if a+b == 0 {
+			return 0
+		}
+		return (a*s.Age.Of(seconds) + b*o.Age.Of(seconds)) / (a + b)
+	}
+	s.Age = Windows{S1: mean(1), S10: mean(10), S100: mean(100)}
+	s.Owed = s.Owed.Plus(o.Owed)
+	s.Delivered = s.Delivered.Plus(o.Delivered)
+	s.Timely = s.Timely.Plus(o.Timely)
+	s.Lost = s.Lost.Plus(o.Lost)
+	s.Users += o.Users
+	s.Unserved += o.Unserved
+	s.Totals.Add(&o.Totals)
+}
+
+// Harm is one way in which a connection is not served now.
+type Harm struct {
+	// Kind is RequestDeliver, RequestResume, RequestDelay, RequestLate or RequestSubscribe.
+	Kind    string  `json:"kind"`
+	Reason  string  `json:"reason"`
+	Group   string  `json:"group,omitempty"` // of a refused subscription
+	Seconds float64 `json:"seconds"`         // since it began
+}
+
+// UnservedKinds returns the kinds of Harm. The Users of their series are the users who are in that state now.
+func UnservedKinds() []string {
+	return []string{RequestDeliver, RequestResume, RequestDelay, RequestLate, RequestSubscribe}
+}
+
+// The reasons of RequestDelay, which say where messages have waited.
+const (
+	DelayQueue   = "queue"   // on the client's node
+	DelayTransit = "transit" // before they reached that node
+	DelayPaced   = "paced"   // for the budget of broadcast.rate_max
+)
+
+// Online is the number of connected users of one application on a node.
+type Online struct {
+	Users  int64
+	Sketch Numbers // see AddToSketch
+}
