@@ -57,6 +57,7 @@ func (v *View) assessed() *pushdapi.Impact {
 		return all
 	}
 	impact.At, impact.Incidents, impact.Notices = impact.At.Add(offset), shift(impact.Incidents), shift(impact.Notices)
+	impact.Acknowledged = shift(impact.Acknowledged)
 	if slices.ContainsFunc(v.answered(), func(s *pushdapi.Stats) bool { return s.Impact != nil && s.Impact.By == s.Node && s.Node != impact.By }) {
 		impact.Notices = nil // the traffic of the other part of the fleet only seems to have fallen
 	}
@@ -64,6 +65,7 @@ func (v *View) assessed() *pushdapi.Impact {
 	for _, s := range v.answered() {
 		if s.Impact != nil && s.Impact.By == s.Node && s.Node != impact.By && (s.Fleet == pushdapi.FleetOff || len(impact.Incidents) == 0) {
 			impact.Incidents = append(impact.Incidents, s.Impact.Incidents...)
+			impact.Acknowledged = append(impact.Acknowledged, s.Impact.Acknowledged...)
 		}
 	}
 	return &impact

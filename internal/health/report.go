@@ -41,6 +41,10 @@ type Report struct {
 	Impacts []Impact `json:"impacts,omitempty" added:"5"`
 	// Notices are changes without evidence of harm. They do not change the state.
 	Notices []pushdapi.Incident `json:"notices,omitempty" added:"5"`
+	// Acknowledged are the incidents that still last, but do not change the state.
+	Acknowledged []pushdapi.Incident `json:"acknowledged,omitempty" added:"6"`
+	// Service is the sum of all nodes that measure it.
+	Service *pushdapi.Service `json:"service,omitempty" added:"6"`
 }
 
 // Component sums up one part of the fleet.
@@ -53,11 +57,11 @@ type Component struct {
 // Judge evaluates all rules on a view.
 func Judge(v *View) *Report {
 	r := &Report{At: v.Now, State: StateOK, Nodes: len(v.Nodes), Problems: append([]Finding{}, findings(v)...), Unseen: unseen(v), Differences: differences(v)}
-	r.SuccessRates = successRates(v)
 	r.Risks = append(withoutBackup(v), unknownVariables(v)...)
+	r.SuccessRates, r.Service = successRates(v), fleetService(v)
 	r.Impacts = impacts(v, r.Problems)
 	if assessed := v.assessed(); assessed != nil {
-		r.Notices = assessed.Notices
+		r.Notices, r.Acknowledged = assessed.Notices, assessed.Acknowledged
 	}
 	if k := v.BestKeeper(); k != nil {
 		r.Fleet = k.Cluster
@@ -231,21 +235,26 @@ func sumStore(v *View) string {
 }
 
 func sumDelivery(v *View) string {
-	var p50, p99, dropped float64
+	var p50, p99, lost float64
 	for _, s := range v.answered() {
-		p50, p99, dropped = max(p50, s.Latency.P50), max(p99, s.Latency.P99), dropped+s.Dropped.S100
+		p50, p99 = max(p50, s.Latency.P50), max(p99, s.Latency.P99)
+		if s.Service != nil {
+			lost += s.Service.Lost.S100
+		} else { // up to release 0.5.0
+			lost += s.Dropped.S100
+		}
 	}
-	latency, drops := "idle", "no drops"
+	latency, losses := "idle", "no losses"
 	if p99 > 0 {
 		latency = fmt.Sprintf("slowest node p50 %s, p99 %s", units.Seconds(p50), units.Seconds(p99))
 	}
-	if dropped >= 0.005 {
-		drops = fmt.Sprintf("about %s", units.Plural(int64(dropped*100+0.5), "drop"))
+	if lost >= 0.005 {
+		losses = fmt.Sprintf("about %s", units.Plural(int64(lost*100+0.5), "lost message"))
 	}
 	if slices.ContainsFunc(v.answered(), retentionDrops) {
-		drops = when(dropped >= 0.005, "%s, and ", drops) + "losses to retention limits"
+		losses = when(lost >= 0.005, "%s, and ", losses) + "losses to retention limits"
 	}
-	return when(v.answered() != nil, "%s; %s in 100 s", latency, drops)
+	return when(v.answered() != nil, "%s; %s in 100 s", latency, losses)
 }
 
 // retentionDrops reports whether a node has counted losses to a retention limit in the last 100 s.

@@ -24,7 +24,7 @@ func adviceFor(request, reason string) string {
 
 // isSymptom reports whether a reason is mostly the effect of a problem in the fleet.
 func isSymptom(reason string) bool {
-	return slices.Contains([]string{"store", "busy", "memory", "keys", "tls_busy", "max_conns", "gone", "handshake_timeout", "retention", "no_uplink", "replay", "group_log"}, reason)
+	return slices.Contains([]string{"store", "busy", "memory", "keys", "tls_busy", "max_conns", "gone", "handshake_timeout", "retention", "no_uplink", "replay", "group_log", "fleet"}, reason)
 }
 
 // explain prefers the node's own error message to advice, which has to guess among the causes of a code.
@@ -50,15 +50,15 @@ var advice = map[string]string{
 	"keys":                      "the nodes cannot fetch the signing keys: check the URL of the key set",
 	"certificate":               "client certificates are missing or not accepted: check them against the client CA",
 	"connect cross_origin":      "the page's origin is not allowed: add it to the allowed origins",
-	"address":                   "one address has too many connections: check the limit for each address, and that the proxy passes on the clients' addresses",
+	"address":                   "one address has too many connections: check the conns.* knobs, and that the proxy passes on the clients' addresses",
 	"unknown_app":               "clients use an app key that no application has: compare the front end's key with the application's",
-	"app_full":                  "the application is at its connection limit: raise that limit",
+	"app_full":                  "the application is at its connection limit: raise the knob app.NAME.conns_max",
 	"max_conns":                 "the node is full: raise conns.max or add a node",
 	"denied":                    "an address list keeps them out: check the knob conns.deny and pushctl config get deny",
 	"barred":                    "a back end has banned these users: check its bans",
 	"subscribe forbidden":       "the tokens do not allow these groups: check the binds claim and groups.open",
 	"command forbidden":         "the tokens do not allow this command: check their claims",
-	"group":                     "a limit or a ban keeps the clients out of the group: check pushctl knob list groups",
+	"group":                     "a limit or a ban keeps the clients out of the group: check conn.groups_max and the groups.* knobs",
 	"command rate":              "clients publish too fast: check client_publish.rate_max",
 	"command busy":              "the back end, the store or the node is overloaded: check pushctl stats",
 	"login":                     "new tokens are refused on open connections: check the login service",
@@ -79,12 +79,14 @@ var advice = map[string]string{
 	"close slow":                "clients read too slowly: check the queue.* and slow.* knobs",
 	"resume replay":             "the replay buffers have overflowed: check the replay.* knobs",
 	"resume group_log":          "the replay logs of their groups lack them: check the replay.* knobs",
+	"resume fleet":              "messages may have been lost between the nodes: check the links and the timeline",
+	"delay paced":               "group messages and broadcasts exceed broadcast.rate_max: raise that knob, or publish fewer",
 	"resume retention":          "the store no longer has them, which is expected after it was restored or replaced; otherwise check the inbox.* knobs",
 	"inbox.messages_max":        "these users' inboxes are full (the figures are from a sample): raise that knob, and check that the clients acknowledge",
 	"inbox.tries_max":           "clients receive them repeatedly and never acknowledge them: check that they send ack",
 	"publish token":             "the API token is unknown, revoked or expired: give the back end a valid one",
 	"publish scope":             "the API token may not address these names: compare its rights with the back end's requests",
-	"publish app_rate":          "the application publishes too fast: check its publish_rate_max",
+	"publish app_rate":          "the application publishes too fast: check the knob app.NAME.publish_rate_max",
 	"tls_busy":                  "the node is overloaded and sheds TLS handshakes: add CPU or nodes, or raise reconnect.spread",
 	"publish oversize":          "the messages are too large: compare them with message.bytes_max",
 	"publish busy":              "the node is overloaded: check pushctl stats",
@@ -104,7 +106,7 @@ var advice = map[string]string{
 	"deliver overflow":          "the queues are full: check the queue.* knobs, the size and rate of the messages, and whether the clients read",
 	"deliver ttl":               "messages expire in the queues: check their ttl, and whether the clients read",
 	"deliver disconnect":        "the queues are full: check the queue.* knobs, and whether the clients read",
-	"delay queue":               "they wait on the client's node: check whether the clients read, broadcast.rate_max, write.coalesce_delay and the CPU",
+	"delay queue":               "they wait on the client's node: check whether the clients read, write.coalesce_delay and the CPU",
 	"delay transit":             "they are late when they reach the client's node: check the links and the store",
 	"late ping":                 "they do not answer pings: check the latest release of the clients, and the proxy and network in front of the nodes",
 	"late socket":               "they do not acknowledge data: the network from the nodes to the proxy or clients is too slow, or the clients have stopped reading",

@@ -196,16 +196,16 @@ func TestAcknowledgedIncidentReturnsOnlyIfItRecurs(t *testing.T) {
 	for _, name := range []string{"balancer-refuses", "denied-addresses", "wrong-names", "frozen-clients", "too-large"} {
 		r, drill := newReplay(), load(t, name)
 		r.run(drill[:endStep])
-		if _, ended := r.state.Acknowledge(pushdapi.Acknowledgement{App: "other"}); ended != nil {
+		if _, ended := r.state.Acknowledge(pushdapi.Acknowledgement{App: "other"}, "maria", r.now); ended != nil {
 			t.Errorf("%s: ended the incident of another application", name)
 		}
 		var ended []pushdapi.Incident
-		if r.state, ended = r.state.Acknowledge(pushdapi.Acknowledgement{}); ended == nil || r.state.Impact().Incidents != nil {
+		if r.state, ended = r.state.Acknowledge(pushdapi.Acknowledgement{}, "maria", r.now); ended == nil || r.state.Impact().Incidents != nil {
 			t.Fatalf("%s: ended %v", name, ended)
 		}
 		for i := range 120 {
-			if got := r.step(drill[endStep-6+i%6]).Incidents; got != nil {
-				t.Fatalf("%s, step %d after the acknowledgement: %s", name, i, describe(got))
+			if got := r.step(drill[endStep-6+i%6]); got.Incidents != nil || got.Acknowledged == nil {
+				t.Fatalf("%s, step %d after the acknowledgement: %+v", name, i, got)
 			}
 		}
 		r.run(drill[endStep:])

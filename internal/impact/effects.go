@@ -2,8 +2,9 @@ package impact
 
 import "github.com/pushfleet/pushfleet/internal/pushdapi"
 
-// The codes of incidents and notices that do not come from the table of effects.
+// The codes of incidents and notices that are used outside the table of effects.
 const (
+	codeClientsBlocked     = "clients_blocked"
 	codeClientsGone        = "clients_gone"
 	codeTrafficChanged     = "traffic_changed"
 	codeTrafficStopped     = "traffic_stopped"
@@ -28,6 +29,8 @@ type effect struct {
 	proof       string // the kind of series whose successes show a recovery; "" if the end of the failures does
 	beforeLogin bool   // users who have this failure are not connected
 	anonymous   bool   // scanners cause it too, so it counts only if accepted messages fall at the same time
+	state       bool   // the series has the users who are affected now; see pushdapi.UnservedKinds
+	rare        bool   // harmless situations do not cause it, so a new failure counts from riseMin
 	sudden      bool   // one burst does lasting harm
 	chronic     bool   // many fleets always have it, so only a rise counts
 	symptom     bool   // see pushdapi.Incident
@@ -38,11 +41,11 @@ func effectOf(kind string) *effect {
 	const connect, publish, top, closed = pushdapi.RequestConnect, pushdapi.RequestPublish, "pushctl top refusals", "pushctl closed -f"
 	switch kind {
 	case connect:
-		return &effect{code: "connects_refused", text: "cannot log in", counted: "connects are refused", next: closed, shareMin: 0.05, beforeLogin: true, proof: connect}
+		return &effect{code: "connects_refused", text: "cannot log in", counted: "connects are refused", next: closed, shareMin: 0.05, rare: true, beforeLogin: true, proof: connect}
 	case pushdapi.RequestTLS:
 		return &effect{code: "handshakes_failing", text: "cannot connect", counted: "TLS handshakes fail", next: "pushctl closed --reason tls", shareMin: 0.05, beforeLogin: true, proof: connect, symptom: true}
 	case pushdapi.RequestBlocked:
-		return &effect{code: "clients_blocked", text: "are blocked", counted: "clients are blocked", next: closed, shareMin: 0.05, beforeLogin: true, proof: connect}
+		return &effect{code: codeClientsBlocked, text: "are blocked", counted: "clients are blocked", next: closed, shareMin: 0.05, rare: true, beforeLogin: true, proof: connect}
 	case pushdapi.RequestInvalid:
 		return &effect{code: "requests_invalid", text: "cannot connect", counted: "connections bring no valid request", next: closed, shareMin: 0.1, beforeLogin: true, proof: connect}
 	case pushdapi.RequestCORS:
@@ -50,7 +53,7 @@ func effectOf(kind string) *effect {
 	case pushdapi.RequestSlowLogin:
 		return &effect{code: "attempts_failing", text: "wait for their login or give up", counted: "logins take over 2 s", next: closed, shareMin: 0.1, beforeLogin: true, proof: connect, symptom: true}
 	case pushdapi.RequestSubscribe:
-		return &effect{code: "subscribes_refused", text: "cannot subscribe", counted: "subscriptions are refused", next: "pushctl timeline", shareMin: 0.05, sudden: true, proof: kind}
+		return &effect{code: "subscribes_refused", text: "cannot subscribe", counted: "subscriptions are refused", next: "pushctl top --by lost", shareMin: 0.05, state: true, rare: true, sudden: true}
 	case pushdapi.RequestCommand:
 		return &effect{code: "commands_refused", text: "cannot send messages or commands", counted: "commands are refused", next: "pushctl timeline", shareMin: 0.05, proof: kind}
 	case pushdapi.RequestLoop:
@@ -58,15 +61,15 @@ func effectOf(kind string) *effect {
 	case pushdapi.RequestClose:
 		return &effect{code: "failures_rising", text: "are disconnected", counted: "connections are closed", next: closed, shareMin: 0.05}
 	case pushdapi.RequestResume:
-		return &effect{code: "failures_rising", text: "miss messages when they return", counted: "replays are incomplete", next: "pushctl knob list replay", shareMin: 0.1}
+		return &effect{code: "failures_rising", text: "miss messages when they return", counted: "replays are incomplete", next: "pushctl knob list replay", shareMin: 0.1, state: true}
 	case pushdapi.RequestStore:
 		return &effect{code: "failures_rising", text: "lose stored messages", counted: "unacknowledged messages are dropped", next: "pushctl inbox", chronic: true}
 	case pushdapi.RequestDeliver:
-		return &effect{code: "dropping", text: "lose messages", counted: "their queues drop messages", next: "pushctl top --by drops", shareMin: 0.05}
+		return &effect{code: "dropping", text: "lose messages", counted: "their queues drop messages", next: "pushctl top --by drops", shareMin: 0.05, state: true, rare: true, sudden: true}
 	case pushdapi.RequestDelay:
-		return &effect{code: "delivery_slow", text: "get messages over 1 s late", counted: "messages wait", next: "pushctl top --by wait", shareMin: 0.1, symptom: true}
+		return &effect{code: "delivery_slow", text: "get messages over 1 s late", counted: "messages wait", next: "pushctl top --by wait", shareMin: 0.1, state: true, rare: true, symptom: true}
 	case pushdapi.RequestLate:
-		return &effect{code: "clients_late", text: "do not read or answer in time", counted: "clients are over 1 s behind", next: "pushctl top --group-by client", shareMin: 0.2, symptom: true}
+		return &effect{code: "clients_late", text: "do not read or answer in time", counted: "clients are over 1 s behind", next: "pushctl top --group-by client", shareMin: 0.2, state: true, symptom: true}
 
 	case publish:
 		return &effect{code: "publishes_refused", requests: "messages", of: publish, text: "are refused", counted: "the server API refuses requests", next: top, shareMin: 0.05}

@@ -12,9 +12,10 @@ import (
 )
 
 const (
-	requestsMin    = 10 // failures without users that an incident needs
-	routineRepeats = 2  // of a routine failure, for each user in 20 s
-	proofsMax      = 10 // successes that prove a recovery, however many users were hurt
+	requestsMin    = 10    // failures without users that an incident needs
+	routineRepeats = 2     // of a routine failure, for each user in 20 s
+	riseMin        = 0.015 // the share of users from which a rare failure is an incident, if it is new
+	proofsMax      = 10    // successes that prove a recovery, however many users were hurt
 )
 
 // harm is the extent of some failures.
@@ -37,9 +38,9 @@ func (a *assessment) measure(e *effect, failures []*series, steps int) (h harm) 
 			users = pushdapi.AddToSketch(users, s.users...)
 		}
 	}
-	app := failures[0].App
 	h.failed = math.Round(pushdapi.SketchCount(users))
-	connected, usual := a.connected(app), math.Round(a.usualOf(key{Kind: kindConnections, App: app}))
+	population := a.population(e, failures[0].key)
+	connected, usual := a.of(population).now(), math.Round(a.usualOf(population))
 	h.of = max(connected, min(usual, connected+h.failed), h.failed, 1) // users who keep reconnecting are often away
 	h.enough = h.failed >= min(usersMin, max(connected, 1))
 	if e.beforeLogin || e.chronic { // these users need not be connected
@@ -51,6 +52,16 @@ func (a *assessment) measure(e *effect, failures []*series, steps int) (h harm) 
 	}
 	h.share = h.failed / h.of
 	return h
+}
+
+// population returns the series of the users who can have a failure. A failure without an application concerns the
+// users who have none, unless it can occur before a client has named its application.
+func (a *assessment) population(e *effect, id key) key {
+	own := key{Kind: kindUsers, App: id.App}
+	if id.App == "" && (e.beforeLogin && id.Kind != pushdapi.RequestConnect || max(a.usualOf(own), a.of(own).now()) < usersMin) {
+		return key{Kind: kindConnections}
+	}
+	return own
 }
 
 func (a *assessment) measureRequests(e *effect, failures []*series, steps int) (h harm) {
@@ -67,6 +78,8 @@ func (a *assessment) measureRequests(e *effect, failures []*series, steps int) (
 	}
 	h.of, h.share, h.enough = total(id.Part), h.failed/total(""), h.failed >= requestsMin
 	switch {
+	case id.Kind == pushdapi.RequestPublish && id.App != "":
+		h.share = h.failed / (h.failed + a.of(key{Kind: kindPublished, App: id.App}).last(steps).sum())
 	case id.Kind == pushdapi.RequestTest:
 		// A firewall may always keep the nodes from the public address and from each other's API.
 		inside := id.Part == pushdapi.TestRoute || id.Part == pushdapi.TestStore
@@ -100,16 +113,15 @@ func (a *assessment) assessFailures() {
 
 // assessFailure judges the failures of one kind, application and part. An open incident needs less to continue.
 func (a *assessment) assessFailure(id key, e *effect, failures []*series) {
-	open, shareMin := a.entry(id), e.shareMin
+	open := a.entry(id)
 	if open != nil {
-		shareMin /= 2
 		open.Quiet = open.Quiet || a.covered >= quietSteps
 		a.countProofs(open, e)
 	}
 	var risen []*series
 	steps := 0
 	for _, s := range failures {
-		if n := rise(s.counts, a.usualOf(s.key), open == nil && !e.sudden); n > 0 {
+		if n := a.stepsOf(s, e, open != nil); n > 0 {
 			risen, steps = append(risen, s), max(steps, n)
 		}
 	}
@@ -117,7 +129,8 @@ func (a *assessment) assessFailure(id key, e *effect, failures []*series) {
 		return
 	}
 	h, displaced := a.measure(e, risen, steps), a.displaced(id, e, steps)
-	if !h.exceeds(shareMin) && displaced == nil {
+	harmful := a.isHarmful(e, h, risen, open != nil)
+	if !harmful && displaced == nil {
 		a.noticeUntested(id, risen)
 		return
 	}
@@ -131,7 +144,7 @@ func (a *assessment) assessFailure(id key, e *effect, failures []*series) {
 	if e.proof != "" {
 		open.Needed = max(open.Needed, min(proofsMax, max(1, h.failed/2)))
 	}
-	if !h.exceeds(shareMin) {
+	if !harmful {
 		h = a.shortfall(e, displaced)
 	}
 	open.Awaited = include(open.Awaited, slices.DeleteFunc(displaced, func(k key) bool { return k.Kind == pushdapi.RequestConnect })...)
@@ -141,10 +154,43 @@ func (a *assessment) assessFailure(id key, e *effect, failures []*series) {
 	if e.beforeLogin {
 		a.absorbMissing(open)
 	}
-	if !e.sudden || h.share >= open.Share { // the users of its first burst are still affected
+	if e.state || !e.sudden || h.share >= open.Share { // the harm of its first burst continues
 		describeFailure(open, e, h, risen, steps)
 		open.Evidence += a.contrast(open, e)
 	}
+}
+
+// stepsOf returns for how many steps a failure has lasted, or 0 if it does not count.
+func (a *assessment) stepsOf(s *series, e *effect, isOpen bool) int {
+	lasting := !isOpen && !e.sudden
+	switch {
+	case !e.state:
+		return rise(s.counts, a.usualOf(s.key), lasting)
+	case len(s.users) == 0:
+		return 0
+	case lasting:
+		return rise(s.counts, 0, true)
+	}
+	return max(1, rise(s.counts, 0, false))
+}
+
+// isHarmful reports whether failures hurt enough users for an incident. An open incident needs half as many.
+func (a *assessment) isHarmful(e *effect, h harm, failures []*series, isOpen bool) bool {
+	scale := 1.0
+	if isOpen {
+		scale = 0.5
+	}
+	var usual float64 // users; for other kinds than states, stepsOf has compared the counts with their usual level
+	for _, s := range failures {
+		if e.state {
+			usual += a.usualOf(s.key)
+		}
+	}
+	isNew := h.failed > (1+scale)*usual
+	if h.exceeds(scale*e.shareMin) && (isNew || !isOpen || h.exceeds(e.shareMin)) {
+		return true
+	}
+	return e.rare && isNew && h.failed >= usersMin && h.exceeds(scale*riseMin) && (isOpen || a.isEstablished(failures[0].App))
 }
 
 // contrast points at the nodes themselves if only they refuse logins.
@@ -240,9 +286,6 @@ func (a *assessment) countProofs(open *entry, e *effect) {
 		return
 	}
 	successes := a.successes(e.proof, open.ID.App, open.ID.Part)
-	if e.proof == pushdapi.RequestSubscribe { // a refusal lasts only as long as its connection
-		successes.add(a.successes(pushdapi.RequestConnect, open.ID.App, ""), 1)
-	}
 	for age := 1; age <= windowSteps; age++ {
 		if slices.ContainsFunc(open.Failures, func(k key) bool { return a.of(k)[windowSteps-age] > riseFactor*a.usualOf(k) }) {
 			open.Proven = successes.last(age).sum()
@@ -275,8 +318,14 @@ func describeFailure(open *entry, e *effect, h harm, risen []*series, steps int)
 	open.Nodes = slices.Compact(open.Nodes)
 
 	steps = min(steps, recentSteps)
-	top := slices.MaxFunc(risen, func(a, b *series) int { return cmp.Compare(a.counts.last(steps).sum(), b.counts.last(steps).sum()) })
-	open.Symptom = e.symptom || isSymptom(top.Reason)
+	top := slices.MaxFunc(risen, func(a, b *series) int {
+		byCount := cmp.Compare(a.counts.last(steps).sum(), b.counts.last(steps).sum())
+		if !e.state {
+			return byCount
+		}
+		return cmp.Or(cmp.Compare(pushdapi.SketchCount(a.users), pushdapi.SketchCount(b.users)), byCount)
+	})
+	open.Symptom = e.symptom && top.Reason != pushdapi.DelayPaced || isSymptom(top.Reason)
 	if top.Kind == pushdapi.RequestTest {
 		open.Evidence, open.Nodes = top.detail+adviceFor(top.Kind, top.Reason), nil // the nodes that test are not at fault
 		if top.Reason == "login" {
@@ -288,7 +337,11 @@ func describeFailure(open *entry, e *effect, h harm, risen []*series, steps int)
 	if top.source != "" {
 		from = ", last from " + top.source
 	}
-	open.Evidence = fmt.Sprintf("%s with the reason %q (%s%s)%s", e.counted, top.Reason, perSecond(top.counts.last(steps).mean()), from, explain(top.Kind, top.Reason, top.detail))
+	rate := perSecond(top.counts.last(steps).mean())
+	if e.state && top.counts.last(quietSteps).sum() == 0 {
+		rate = "no new failures, but these users have not been served since"
+	}
+	open.Evidence = fmt.Sprintf("%s with the reason %q (%s%s)%s", e.counted, top.Reason, rate, from, explain(top.Kind, top.Reason, top.detail))
 }
 
 func percent(share float64) string {

@@ -178,16 +178,17 @@ func (a *assessment) assessReach(k key) {
 	if !a.unserved(k.App) || a.missing(k.App) > fallShare*a.usualOf(key{Kind: kindUsers, App: k.App}) {
 		return
 	}
-	published := a.of(key{Kind: kindPublished, App: k.App}).last(steps).mean()
 	for _, reason := range []string{"duplicate", "absent"} {
 		unreached := key{Kind: kindUnreached, Reason: reason}
-		c, usual := a.of(unreached), a.usualOf(unreached)
-		if rise(c, usual, true) > 0 && c.last(steps).mean()-usual > fallShare*published {
+		c := a.of(unreached).last(a.known)
+		usual := max(a.usualOf(unreached), c[:len(c)-steps].mean())
+		if c.last(steps).mean()-usual > 3*math.Sqrt(max(1, usual)/float64(steps)) {
 			e := a.beginFall(k, codeTrafficChanged, "pushctl top users", advice[kindUnreached+" "+reason])
 			e.Failures = []key{unreached}
 			return
 		}
 	}
+	a.notice(k, codeTrafficChanged, "pushctl top groups", "deliveries fell from %s to %s, although the users are connected and messages are published", perSecond(a.usualOf(k)), perSecond(a.of(k).last(steps).mean()))
 }
 
 // assessStop judges a part of the traffic that has stopped.

@@ -19,6 +19,7 @@ const (
 // The kinds of series, beside the requests of package pushdapi.
 const (
 	kindConnections = "connections" // a level, not a count
+	kindOnline      = "online"      // connected users, likewise; releases up to 0.5.0 count only connections
 	kindEntry       = "entry"       // messages published through a node
 	kindPublished   = "published"
 	kindDelivered   = "delivered"
@@ -30,7 +31,8 @@ const (
 	kindLost        = "lost"      // messages that were dropped before a connection's queue
 	kindDiscard     = "discard"   // messages that a retention limit has deleted
 
-	// kindUsers exists only in a window. It is kindConnections, except that the row without an application is no total.
+	// kindUsers exists only in a window, where kindConnections also counts users. Its row without an application is
+	// no total.
 	kindUsers = "users"
 )
 
@@ -61,7 +63,7 @@ func (h *History) endStep(at time.Time, s *pushdapi.Stats) {
 	for _, now := range totals(s) {
 		then, failure := before[now.SeriesKey], now.Reason != ""
 		count := growth(now.Total, then.Total)
-		if now.Kind == kindConnections {
+		if now.Kind == kindConnections || now.Kind == kindOnline {
 			count = now.Total
 		}
 		if before != nil && !s.Shadow {
@@ -71,8 +73,9 @@ func (h *History) endStep(at time.Time, s *pushdapi.Stats) {
 		if now.Kind == kindConnections && now.Part == "" {
 			h.past[now.App] = pastConnections(now)
 		}
-		// The node's connections are always there, because their length is that of the history.
-		for now.SeriesKey != (key{Kind: kindConnections}) && len(now.Counts) > 0 && now.Counts[0] == 0 {
+		// The node's connections are always there, because their length is that of the history. So is a failure
+		// whose users are still affected.
+		for now.SeriesKey != (key{Kind: kindConnections}) && len(now.Counts) > min(1, len(now.Users)) && now.Counts[0] == 0 {
 			now.Counts = now.Counts[1:]
 		}
 		h.last[now.SeriesKey] = now
@@ -103,6 +106,9 @@ func totals(s *pushdapi.Stats) []pushdapi.Series {
 	add(key{Kind: kindConnections}, uint64(max(0, s.Connections.Total-s.Connections.Handshaking)))
 	for _, transport := range []string{"ws", "sse", "stream", "poll"} {
 		add(key{Kind: kindConnections, Part: transport}, uint64(max(0, s.Connections.ByProto[transport])))
+	}
+	for app, online := range s.Online {
+		all = append(all, pushdapi.Series{SeriesKey: key{Kind: kindOnline, App: app}, Total: uint64(online.Users), Users: online.Sketch})
 	}
 	published := growth(s.Totals.Published, s.CheckPublished)
 	add(key{Kind: kindEntry, Part: s.Node}, published)

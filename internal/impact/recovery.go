@@ -10,7 +10,7 @@ import (
 // users who cannot be served give up.
 func (a *assessment) recovered(e *entry) bool {
 	effect := effectOf(e.ID.Kind)
-	if e.Acknowledged || effect != nil && !e.Quiet {
+	if effect != nil && !e.Quiet {
 		return false
 	}
 	e.Deserted = a.deserted(e)

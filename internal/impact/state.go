@@ -2,8 +2,8 @@
 // its counts. State.Next adds up the last minute of all nodes, and compares it with the usual levels.
 //
 // A failure that rises and hurts enough users opens an incident. So does a fall of the traffic, but only with
-// evidence of harm; without that it is a notice. An incident ends with evidence of recovery or with an
-// acknowledgement, and the levels that it concerns are not learned while it lasts.
+// evidence of harm; without that it is a notice. An incident ends with evidence of recovery, and the levels that it
+// concerns are not learned while it lasts. An acknowledged incident stays listed, but is no problem unless it grows.
 //
 // The package does no I/O and reads no clock.
 package impact
@@ -69,7 +69,7 @@ func (s *State) Next(now time.Time, by string, readings []Reading, complete bool
 	}
 	for _, e := range s.Open {
 		e.Failures, e.Awaited = slices.Clone(e.Failures), slices.Clone(e.Awaited)
-		if e.Acknowledged && a.covered >= lastingSteps {
+		if e.isAccepted(now) && a.covered >= lastingSteps {
 			a.accept(&e)
 		} else {
 			a.open = append(a.open, &e)
@@ -85,23 +85,11 @@ func (s *State) Next(now time.Time, by string, readings []Reading, complete bool
 	next := &State{Format: Format, Round: s.Round + 1, At: now, By: by, Nodes: len(readings), Usual: a.levels(), Notices: a.notices}
 	for _, e := range a.open {
 		a.describeMissing(e)
+		e.returnIfGrown()
 		next.Open = append(next.Open, *e)
 	}
 	slices.SortStableFunc(next.Open, func(a, b entry) int { return cmp.Compare(b.Share, a.Share) })
 	return next
-}
-
-// Acknowledge returns the state without some incidents, and these incidents.
-func (s *State) Acknowledge(ack pushdapi.Acknowledgement) (next *State, ended []pushdapi.Incident) {
-	next = new(*s)
-	next.Open = slices.Clone(s.Open)
-	for i := range next.Open {
-		if e := &next.Open[i]; !e.Acknowledged && ack.Covers(&e.Incident) {
-			e.Acknowledged = true
-			ended = append(ended, e.incident())
-		}
-	}
-	return next, ended
 }
 
 // Impact returns the public part of the state, or nil before the first assessment.
@@ -111,25 +99,33 @@ func (s *State) Impact() *pushdapi.Impact {
 	}
 	impact := &pushdapi.Impact{At: s.At, By: s.By, Nodes: s.Nodes, Notices: s.Notices}
 	for i := range s.Open {
-		if !s.Open[i].Acknowledged {
-			impact.Incidents = append(impact.Incidents, s.Open[i].incident())
+		switch e := &s.Open[i]; {
+		case !e.Acknowledged:
+			impact.Incidents = append(impact.Incidents, e.incident())
+		case e.Ack != nil:
+			impact.Acknowledged = append(impact.Acknowledged, e.incident())
 		}
 	}
 	return impact
 }
 
-// Changes returns the incidents that have begun since an earlier state, and those that have recovered.
-func (s *State) Changes(before *State) (begun, recovered []pushdapi.Incident) {
-	only := func(in, notIn *State) (all []pushdapi.Incident) {
-		for _, e := range in.Open {
-			if !e.Acknowledged && !slices.ContainsFunc(notIn.Open, func(other entry) bool { return other.App == e.App && other.Code == e.Code && !other.Acknowledged }) {
-				all = append(all, e.Incident)
-			}
+// Changes returns the incidents that have begun or returned since an earlier state, and those that have ended.
+func (s *State) Changes(before *State) (begun, ended []pushdapi.Incident) {
+	for _, e := range s.Open {
+		if !e.Acknowledged && !slices.ContainsFunc(before.Open, func(old entry) bool { return e.isLike(&old) && !old.Acknowledged }) {
+			begun = append(begun, e.Incident)
 		}
-		return all
 	}
-	return only(s, before), only(before, s)
+	for _, old := range before.Open {
+		if !slices.ContainsFunc(s.Open, func(e entry) bool { return e.isLike(&old) }) {
+			ended = append(ended, old.Incident)
+		}
+	}
+	return begun, ended
 }
+
+// isLike reports whether two incidents have the same name in the timeline.
+func (e *entry) isLike(other *entry) bool { return e.App == other.App && e.Code == other.Code }
 
 func (e *entry) incident() pushdapi.Incident {
 	i := e.Incident

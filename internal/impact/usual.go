@@ -19,7 +19,7 @@ const (
 // level is the usual count of a series.
 type level struct {
 	key
-	Count  float64   `json:"count"`            // in one step
+	Count  float64   `json:"count"`            // in one step; for a state, the affected users
 	Spread float64   `json:"spread,omitempty"` // the standard deviation of a success's counts
 	Users  float64   `json:"users,omitempty"`  // who were connected while a failure had that count
 	Fell   time.Time `json:"fell,omitzero"`    // since when a success has been below the level
@@ -40,6 +40,12 @@ func (a *assessment) usualOf(k key) float64 {
 // connected returns the connections of an application, or of the fleet for "".
 func (a *assessment) connected(app string) float64 {
 	return a.of(key{Kind: kindConnections, App: app}).now()
+}
+
+// isEstablished reports whether an application has had its users for long enough that its chronic failures are known.
+func (a *assessment) isEstablished(app string) bool {
+	k := key{Kind: kindConnections, App: app}
+	return !a.young && a.known == windowSteps && 2*a.of(k)[0] >= a.of(k).now()
 }
 
 func (a *assessment) set(k key, count float64) {
@@ -69,7 +75,7 @@ func (e *entry) concerned() []key {
 	return all
 }
 
-// accept makes the current counts the usual levels of an acknowledged incident.
+// accept makes the current counts the usual levels of an incident.
 func (a *assessment) accept(e *entry) {
 	for _, k := range e.concerned() {
 		c := a.of(k)
@@ -140,15 +146,21 @@ func (a *assessment) learnSuccess(k key, c counts) {
 func (a *assessment) learnFailure(s *series) {
 	e, usual := effectOf(s.Kind), a.usualOf(s.key)
 	earlier := s.counts[:windowSteps-recentSteps].mean() // before a rise could have been found
+	recent := s.counts.last(recentSteps).mean()
+	if e != nil && e.state {
+		earlier, recent = pushdapi.SketchCount(s.users), pushdapi.SketchCount(s.users)
+	}
 	switch {
 	case a.covered == 0:
 	case e != nil && e.chronic && a.young:
 		a.set(s.key, max(usual, s.counts.last(a.covered).mean()))
+	case e != nil && e.rare && !a.isEstablished(s.App) && !a.measure(e, []*series{s}, recentSteps).exceeds(e.shareMin):
+		a.set(s.key, max(usual, recent))
 	case a.covered < windowSteps:
 	case e != nil && e.chronic && earlier < usual:
 		a.set(s.key, towards(usual, earlier, forgetTime))
-	case s.counts.last(recentSteps).mean() < usual/4 && (e == nil || !e.chronic): // the cause is gone, and its return is news
-		a.set(s.key, s.counts.last(recentSteps).mean())
+	case recent < usual/4 && (e == nil || !e.chronic): // the cause is gone, and its return is news
+		a.set(s.key, recent)
 	case e == nil || e.chronic || earlier < usual || !a.measure(e, []*series{s}, recentSteps).exceeds(e.shareMin):
 		a.set(s.key, towards(usual, earlier, learnTime))
 	}

@@ -26,7 +26,7 @@ func ReadingOf(s *pushdapi.Stats) Reading {
 	r := Reading{Node: s.Node, Closed: !s.Ready()}
 	for _, one := range s.Series {
 		one.Counts = one.Counts[max(0, len(one.Counts)-windowSteps):]
-		if slices.Max(one.Counts) > 0 || one.SeriesKey == (key{Kind: kindConnections}) {
+		if slices.Max(one.Counts) > 0 || len(one.Users) > 0 || one.SeriesKey == (key{Kind: kindConnections}) {
 			r.Series = append(r.Series, one)
 		}
 	}
@@ -99,7 +99,9 @@ func windowOf(readings []Reading, complete bool) *window {
 		steps := 0
 		for i := range r.Series {
 			steps = max(steps, min(len(r.Series[i].Counts), windowSteps))
-			w.add(r.Node, &r.Series[i])
+		}
+		for _, one := range inUsers(r.Series) {
+			w.add(r.Node, &one)
 		}
 		if !r.Closed {
 			w.taking = append(w.taking, r.Node)
@@ -107,8 +109,45 @@ func windowOf(readings []Reading, complete bool) *window {
 		w.covered, w.known = max(w.covered, steps), min(w.known, steps)
 	}
 	w.known = min(w.known, w.covered)
+	w.countUsersOnce(readings)
 	w.separateApps()
 	return w
+}
+
+// inUsers replaces the connections of a node and its applications with their users, if the node counts those.
+func inUsers(all []pushdapi.Series) []pushdapi.Series {
+	if !slices.ContainsFunc(all, func(s pushdapi.Series) bool { return s.Kind == kindOnline }) {
+		return all
+	}
+	all = slices.DeleteFunc(slices.Clone(all), func(s pushdapi.Series) bool { return s.Kind == kindConnections && s.Part == "" })
+	for i := range all {
+		if all[i].Kind == kindOnline {
+			all[i].Kind = kindConnections
+		}
+	}
+	return all
+}
+
+// countUsersOnce corrects the sums of connected users for the users who are on several nodes. The nodes' sketches show
+// how common that is.
+func (w *window) countUsersOnce(readings []Reading) {
+	sightings := map[*series]float64{}
+	for _, r := range readings {
+		for _, one := range r.Series {
+			sum := w.series[key{Kind: kindConnections, App: one.App}]
+			if one.Kind != kindOnline || len(one.Users) == 0 {
+				continue
+			}
+			n, _ := slices.BinarySearch(one.Users, sum.users[len(sum.users)-1]+1)
+			sightings[sum] += float64(n)
+		}
+	}
+	for sum, n := range sightings {
+		share := float64(len(sum.users)) / max(n, float64(len(sum.users)))
+		for i := range sum.counts {
+			sum.counts[i] = math.Round(share * sum.counts[i])
+		}
+	}
 }
 
 func (w *window) at(k key) *series {
@@ -127,7 +166,7 @@ func (w *window) add(node string, one *pushdapi.Series) {
 	if n := len(one.Counts); n > 0 && one.Counts[n-1] > 0 {
 		sum.current = append(sum.current, node)
 	}
-	if sum.counts.last(recentSteps).sum() > before {
+	if sum.counts.last(recentSteps).sum() > before || len(one.Users) > 0 {
 		sum.nodes, sum.source, sum.detail = append(sum.nodes, node), one.Source, one.Detail
 		sum.users = pushdapi.AddToSketch(sum.users, one.Users...)
 	}

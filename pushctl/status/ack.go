@@ -17,16 +17,16 @@ import (
 
 func ack(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "ack", Usage: "end incidents that are intended or cannot recover",
+		Name: "ack", Usage: "acknowledge incidents that are known or intended",
 		UsageText: "pushctl status ack [APP] [--code CODE] [--reason TEXT]",
-		Description: `An incident stays in "pushctl status" until there is evidence that the users are served again. This command ends the incidents of the application APP, or all incidents, and makes the current traffic the usual level. An incident returns if it gets twice as bad, or recurs after it has stopped. The timeline records who has acknowledged it. Problems of components, such as a node that is down, cannot be acknowledged. The command needs the right to operate.
+		Description: `An incident stays in "pushctl status" until there is evidence that the users are served again. This command acknowledges the incidents of the application APP, or all incidents. They stay listed while they last, but no longer change the exit code or raise alerts. An incident returns if its share grows by half or by 20 percentage points, or if it recurs after it has ended. Users who are merely missing become the usual level after a day. The timeline records who has acknowledged an incident. Problems of components, such as a node that is down, cannot be acknowledged. The command needs the right to operate.
 
 The exit code is 1 if no incident matches.
 
   pushctl status ack --reason "the old app is switched off"
   pushctl status ack shop --code clients_blocked`,
 		Flags: []cli.Flag{
-			&cli.StringFlag{Name: "code", Usage: "end only the incidents with this problem `CODE`"},
+			&cli.StringFlag{Name: "code", Usage: "acknowledge only the incidents with this problem `CODE`"},
 			&cli.StringFlag{Name: "reason", Usage: "record `TEXT` in the timeline"},
 		},
 		Action: e.On(0, 1, acknowledge),

@@ -18,14 +18,16 @@ const (
 	changesSpan    = 10 * time.Minute // before the start of a problem
 	changesLag     = 15 * time.Second // after it, because that start is known only to a step
 	changesTimeout = time.Second      // a slow history must not hold up the problems
+	changesNear    = 2 * time.Minute  // within which a change fits even if the problem does not name its subject
 	changesMax     = 3                // for each problem
 )
 
 // suspicion is the start of a problem, and what is known about it.
 type suspicion struct {
-	since time.Time
-	nodes []string // empty for the fleet as a whole
-	text  string
+	since     time.Time
+	nodes     []string // empty for the fleet as a whole
+	text      string
+	explained bool // text names the cause, so a change fits only if text mentions it, or it is no knob and came just before
 }
 
 // addChanges adds the events that may have caused the problems of a report. It omits the histories that cannot be read.
@@ -44,12 +46,12 @@ func addChanges(ctx context.Context, o *app.Options, survey *app.Survey, v *heal
 func rankChanges(r *health.Report, events []timeline.Entry) {
 	for i := range r.Impacts {
 		entry := &r.Impacts[i]
-		entry.Changes = suspects(events, suspicion{entry.Since, entry.Nodes, entry.Cause + " " + entry.App})
+		entry.Changes = suspects(events, suspicion{entry.Since, entry.Nodes, entry.Cause + " " + entry.App, !entry.Effects[0].Symptom})
 		r.Changes = append(r.Changes, entry.Changes...)
 	}
 	for i := range r.Problems {
 		if p := &r.Problems[i]; !p.Effect && p.CausedBy == "" {
-			p.Changes = suspects(events, suspicion{cmp.Or(p.Since, r.At), p.Where, p.Message})
+			p.Changes = suspects(events, suspicion{cmp.Or(p.Since, r.At), p.Where, p.Message, false})
 			r.Changes = append(r.Changes, p.Changes...)
 		}
 	}
@@ -68,6 +70,9 @@ func suspects(events []timeline.Entry, s suspicion) []timeline.Entry {
 
 // subjects finds the first part of a knob's name, and the names of configuration items.
 var subjects = regexp.MustCompile(`\b([a-z_]{3,})\.[a-z_.]+|\b(deny|allow|token[_ ]keys|certificates?)\b`)
+
+// observingKnobs finds the knobs that change only what a node records.
+var observingKnobs = regexp.MustCompile(`\b(log|recorder|history|check|timeline)\.[a-z_.]+`)
 
 // additions finds the events that only add something, and so break nothing.
 var additions = regexp.MustCompile(`^(create |add token )`)
@@ -99,6 +104,10 @@ func fit(e *timeline.Entry, s suspicion) float64 {
 	}
 	if words := strings.Fields(e.Text); e.Kind == timeline.KindToken && mentions(s.text, words[min(2, len(words)-1)]) {
 		return 8 * score
+	}
+	isKnob := e.Kind == timeline.KindKnob && !strings.Contains(e.Text, "the item ")
+	if before > changesNear || s.explained && (isKnob || before > changesLag) || isKnob && observingKnobs.MatchString(e.Text) {
+		return 0
 	}
 	return score
 }

@@ -29,3 +29,18 @@ func TestGuiltyChangeComesFirst(t *testing.T) {
 	f(suspicion{nodes: []string{"gw-2"}}, event(10, timeline.KindUpgrade, "gw-2", "upgraded to 0.5.0"), event(5, timeline.KindUpgrade, "gw-1", "upgraded to 0.5.0"))
 	f(suspicion{text: "messages of the token billing are refused"}, event(20, timeline.KindToken, sharedSource, "remove token billing"), routine)
 }
+
+func TestNoChangeIsNamedIfNoneFits(t *testing.T) {
+	began := time.Date(2026, 3, 1, 12, 0, 0, 0, time.UTC)
+	f := func(s suspicion, before time.Duration, text string) {
+		t.Helper()
+		s.since = began
+		e := timeline.Entry{Event: timeline.Event{At: began.Add(-before), Kind: timeline.KindKnob, Text: text}, Sources: []string{sharedSource}}
+		if got := suspects([]timeline.Entry{e}, s); len(got) > 0 {
+			t.Errorf("%q is named for %q", text, s.text)
+		}
+	}
+	f(suspicion{text: "messages wait"}, 5*time.Second, "set log.level = debug")
+	f(suspicion{text: "messages wait"}, 8*time.Minute, "set queue.messages_max = 1")
+	f(suspicion{text: "the tokens are signed with a key that the nodes lack", explained: true}, time.Second, "set queue.messages_max = 512")
+}

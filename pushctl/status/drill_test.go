@@ -138,7 +138,8 @@ func drillStalledReader(d *drill) {
 	if page, _ := io.ReadAll(response.Body); !strings.Contains(string(page), `pushd_impact_users{application=""} 1`+"\n") || !strings.Contains(string(page), `pushd_impact_ratio{application=""} 1`+"\n") {
 		d.Errorf("the metrics lack the incident:\n%s", page)
 	}
-	d.shows(append(d.flags, "status", "ack", "--reason", "a drill"), "ended about 1 of 1 user")
+	d.shows(append(d.flags, "status", "ack", "--reason", "a drill"), "acknowledged about 1 of 1 user")
+	d.shows(append(d.flags, "status"), "acknowledged about 1 of 1 user", `"a drill"`)
 	d.shows(append(d.flags, "timeline"), "incident began: dropping", "incident acknowledged: dropping, reason: a drill")
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
@@ -112,10 +113,27 @@ func statusNotices(r *health.Report) (lines []string) {
 	return lines
 }
 
-// Acknowledged renders the result of pushctl status ack.
-func Acknowledged(ended []pushdapi.Incident) (lines []string) {
-	for _, i := range ended {
-		lines = append(lines, hang("ended", Safe(fmt.Sprintf("%s%s (%s)", orNone(i.App != "", i.App+": "), i.Message, i.Code)), statusSeverity)...)
+// statusAcknowledged renders the incidents that last although an operator has acknowledged them.
+func statusAcknowledged(r *health.Report) (lines []string) {
+	for _, i := range r.Acknowledged {
+		details := []string{cmp.Or(i.Ack.By, "an operator"), clock(i.Ack.At, r.At)}
+		if i.Ack.Reason != "" {
+			details = append(details, strconv.Quote(i.Ack.Reason))
+		}
+		lines = append(lines, acknowledgedLines(&i, strings.Join(details, ", "))...)
 	}
-	return append(lines, "The current traffic is now the usual level.")
+	return lines
+}
+
+func acknowledgedLines(i *pushdapi.Incident, details string) []string {
+	const label = "acknowledged"
+	return hang(label, Safe(fmt.Sprintf("%s%s (%s)", orNone(i.App != "", i.App+": "), i.Message, details)), len(label)+2)
+}
+
+// Acknowledged renders the result of pushctl status ack.
+func Acknowledged(incidents []pushdapi.Incident) (lines []string) {
+	for _, i := range incidents {
+		lines = append(lines, acknowledgedLines(&i, i.Code)...)
+	}
+	return append(lines, "An acknowledged incident stays listed while it lasts, and returns if it grows.")
 }

@@ -28,6 +28,8 @@ func Status(r *health.Report, wide bool, st Style) []string {
 		verdict = units.Plural(len(entries), "problem")
 	} else if r.State == health.StateUnknown {
 		verdict = "incomplete view"
+	} else if len(r.Acknowledged) > 0 {
+		verdict = units.Plural(len(r.Acknowledged), "acknowledged incident")
 	}
 	head := Sides(left, verdict)
 	lines := []string{st.Apply(Strong, left) + head[len(left):len(head)-len(verdict)] + st.Apply(stateMark(r.State), verdict), ""}
@@ -42,14 +44,14 @@ func Status(r *health.Report, wide bool, st Style) []string {
 		block := hang("NOT SEEN", Safe(text), statusSeverity)
 		lines = append(append(lines, st.Apply(Warn, block[0][:statusSeverity])+block[0][statusSeverity:]), block[1:]...)
 	}
-	lines = append(lines, statusNotices(r)...)
+	lines = slices.Concat(lines, statusAcknowledged(r), statusNotices(r))
 	for _, text := range r.Risks {
 		lines = append(lines, hang("risk", Safe(text), statusSeverity)...)
 	}
-	if len(r.Problems)+len(r.Unseen)+len(r.Notices)+len(r.Risks) > 0 {
+	if len(r.Problems)+len(r.Unseen)+len(r.Acknowledged)+len(r.Notices)+len(r.Risks) > 0 {
 		lines = append(lines, "")
 	}
-	lines = append(lines, statusRates(r.SuccessRates, wide)...)
+	lines = append(lines, statusRates(withTimely(r), wide)...)
 	for _, c := range r.Components {
 		word := cmp.Or(map[string]string{health.StateOK: "ok", health.StateUnknown: "??"}[c.State], "!!")
 		block := hang("    "+c.Name, Safe(c.Summary), 4+statusComponent)
@@ -59,6 +61,21 @@ func Status(r *health.Report, wide bool, st Style) []string {
 		lines = append(lines, statusDifferences(r.Differences, st)...)
 	}
 	return lines
+}
+
+// withTimely adds the share of the owed messages that arrived in time to the success rates, after that of deliveries.
+func withTimely(r *health.Report) []health.SuccessRate {
+	at := slices.IndexFunc(r.SuccessRates, func(rate health.SuccessRate) bool { return rate.Request == pushdapi.RequestDeliver && rate.App == "" })
+	s := r.Service
+	if s == nil || at < 0 {
+		return r.SuccessRates
+	}
+	untimely := func(seconds int) float64 { return max(0, s.Owed.Of(seconds)-s.Timely.Of(seconds)) }
+	timely := health.SuccessRate{Request: "within 1 s", Rate: s.Owed, RefusedRate: pushdapi.Windows{S1: untimely(1), S10: untimely(10), S100: untimely(100)}}
+	if s.Unserved > 0 {
+		timely.Reason = fmt.Sprintf("%s of %s unserved", units.Count(s.Unserved), units.Plural(s.Users, "user"))
+	}
+	return slices.Insert(slices.Clone(r.SuccessRates), at+1, timely)
 }
 
 // statusRatesMax limits the success rates without -o wide.

@@ -46,6 +46,7 @@ type request struct {
 	State  *impact.State             `json:"state,omitempty"`
 	Secret string                    `json:"secret,omitempty"`
 	Ack    *pushdapi.Acknowledgement `json:"ack,omitempty"`
+	AckBy  string                    `json:"ack_by,omitempty"`
 }
 
 // Assessor holds a node's copy of the state. Its methods may be called from any goroutine.
@@ -209,7 +210,7 @@ func (a *Assessor) Answer(question string) []byte {
 		return []byte("null")
 	}
 	if r.Ack != nil {
-		a.apply(*r.Ack)
+		a.apply(*r.Ack, r.AckBy)
 		return []byte("true")
 	}
 	if s := r.State; s != nil && s.Format <= impact.Format {
@@ -225,25 +226,25 @@ func (a *Assessor) Answer(question string) []byte {
 	return text
 }
 
-func (a *Assessor) apply(ack pushdapi.Acknowledgement) (ended []pushdapi.Incident) {
+func (a *Assessor) apply(ack pushdapi.Acknowledgement, by string) (covered []pushdapi.Incident) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	a.state, ended = a.state.Acknowledge(ack)
-	return ended
+	a.state, covered = a.state.Acknowledge(ack, by, time.Now())
+	return covered
 }
 
-// Acknowledge ends incidents on all nodes, and records that in the timeline. by is the operator.
+// Acknowledge acknowledges incidents on all nodes, and records that in the timeline. by is the operator.
 func (a *Assessor) Acknowledge(by string, ack pushdapi.Acknowledgement) []pushdapi.Incident {
-	ended := a.apply(ack)
+	covered := a.apply(ack, by)
 	if len(a.c.Peers()) > 0 {
-		a.tell(context.Background(), request{Ack: &ack})
+		a.tell(context.Background(), request{Ack: &ack, AckBy: by})
 	}
-	for _, i := range ended {
+	for _, i := range covered {
 		e := timeline.Event{Kind: timeline.KindIncident, Text: "incident acknowledged: " + Name(&i), By: by}
 		if ack.Reason != "" {
 			e.Detail = "reason: " + ack.Reason
 		}
 		a.c.Note(e)
 	}
-	return append([]pushdapi.Incident{}, ended...)
+	return append([]pushdapi.Incident{}, covered...)
 }

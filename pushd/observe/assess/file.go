@@ -18,7 +18,7 @@ import (
 // FileName is the name of the state in a state directory.
 const FileName = "impact.json"
 
-// saveEvery is how often the usual levels are saved. Incidents are saved when they begin or end.
+// saveEvery is how often the usual levels are saved. Incidents are saved when they begin, end or are acknowledged.
 const saveEvery = time.Minute
 
 // stateFile keeps the state across restarts. A node must run without it, so failures are only logged.
@@ -65,7 +65,7 @@ func (f *stateFile) saveIfDue(s *impact.State) {
 		return
 	}
 	begun, ended := s.Changes(f.saved)
-	if len(begun)+len(ended) > 0 || s.At.Sub(f.saved.At).Abs() >= saveEvery {
+	if len(begun)+len(ended) > 0 || s.Acknowledged() != f.saved.Acknowledged() || s.At.Sub(f.saved.At).Abs() >= saveEvery {
 		f.save(s)
 	}
 }

@@ -1,0 +1,38 @@
+package impact
+
+import (
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+// This file judges one node by itself, for guards and rollouts. Users whom an operator blocks are no harm there.
+
+// UnservedShare returns the share of a node's users who are unserved now, or were locked out or cut off in the last
+// 30 s. It is 0 if that is only one of several users.
+func UnservedShare(s *pushdapi.Stats) float64 {
+	var all, away pushdapi.Numbers
+	for _, failure := range s.Failures {
+		e := effectOf(failure.Kind)
+		if e == nil || e.requests != "" || failure.Kind == pushdapi.RequestBlocked || routine(failure.SeriesKey) || failure.Reason == "kicked" {
+			continue
+		}
+		all = pushdapi.AddToSketch(all, failure.Users...)
+		if e.beforeLogin {
+			away = pushdapi.AddToSketch(away, failure.Users...)
+		}
+	}
+	unserved, users := pushdapi.SketchCount(all), float64(s.Online[""].Users)+pushdapi.SketchCount(away)
+	if unserved == 0 || unserved == 1 && users > 1 {
+		return 0
+	}
+	return unserved / max(users, unserved)
+}
+
+// OfNode returns the incidents that the failures of one node show, measured against that node's own users.
+func OfNode(s *pushdapi.Stats) []pushdapi.Incident {
+	incidents := new(State).Next(s.At, s.Node, []Reading{ReadingOf(s)}, true).Impact().Incidents
+	return slices.DeleteFunc(incidents, func(i pushdapi.Incident) bool {
+		return i.Code == codeClientsBlocked || len(i.Nodes) == 0 // as for failed tests of other nodes
+	})
+}

@@ -1,0 +1,163 @@
+package impact
+
+import (
+	"regexp"
+	"slices"
+	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+// node builds one step of a node.
+type node struct{ Reading }
+
+func nodeWith(name string, connections, users uint32) node {
+	n := node{Reading{Node: name}}
+	return n.with(key{Kind: kindConnections}, connections, 0).with(key{Kind: kindOnline}, users, users)
+}
+
+func (n node) with(k key, count, users uint32) node {
+	n.Series = append(slices.Clone(n.Series), pushdapi.Series{SeriesKey: k, Counts: pushdapi.Numbers{count}, Users: sketchOf(float64(users))})
+	return n
+}
+
+func (n node) withApp(app string, users uint32) node {
+	return n.with(key{Kind: kindConnections, App: app}, users, 0).with(key{Kind: kindOnline, App: app}, users, users)
+}
+
+// expect runs some steps, and compares the incidents after the last with a pattern.
+func (r *replay) expect(t *testing.T, steps int, pattern string, nodes ...node) *pushdapi.Impact {
+	t.Helper()
+	var step []Reading
+	for _, n := range nodes {
+		step = append(step, n.Reading)
+	}
+	got := r.run(slices.Repeat(recording{step}, steps))
+	if text := describe(got.Incidents); !regexp.MustCompile(pattern).MatchString(text) {
+		t.Fatalf("got %q, want %s", text, pattern)
+	}
+	return got
+}
+
+const none = `^$`
+
+var refused = key{Kind: pushdapi.RequestSubscribe, Reason: "forbidden"}
+
+func TestUsersWithoutTheirRoomCountUntilTheyAreServed(t *testing.T) {
+	r, base := newReplay(), nodeWith("gw-1", 40, 40)
+	r.expect(t, 20, none, base)
+	r.expect(t, 1, `^critical subscribes_refused: about 24 of 40 users`, base.with(refused, 24, 24))
+	othersSucceed := base.with(key{Kind: pushdapi.RequestSubscribe}, 5, 0).with(key{Kind: pushdapi.RequestConnect}, 5, 0)
+	r.expect(t, 600, `about 24 of 40 users.*have not been served since`, othersSucceed.with(refused, 0, 24))
+	r.expect(t, 1, `^warning subscribes_refused: about 4 of 40`, othersSucceed.with(refused, 0, 4))
+	r.expect(t, 1, none, othersSucceed)
+}
+
+func TestUsersCountOnceWhateverTheirConnections(t *testing.T) {
+	leaking := func(name string, connections uint32) node {
+		return nodeWith(name, connections, 60).with(refused, 30, 30)
+	}
+	newReplay().expect(t, 3, `about 30 of 60 users`, leaking("gw-1", 156))
+	newReplay().expect(t, 3, `about 30 of 60 users`, leaking("gw-1", 70), leaking("gw-2", 90), leaking("gw-3", 60))
+}
+
+func TestSeverityFollowsTheApplicationsOwnShare(t *testing.T) {
+	base := nodeWith("gw-1", 10_012, 10_012).withApp("big", 10_000).withApp("small", 6).with(key{Kind: kindPublished}, 5000, 0).
+		with(key{Kind: kindPublished, App: "big"}, 5000, 0).with(key{Kind: pushdapi.RequestPublish, Part: "big"}, 5000, 0)
+	f := func(failure key, count, users uint32, pattern string) {
+		t.Helper()
+		r := newReplay()
+		r.expect(t, 20, none, base)
+		r.expect(t, 5, pattern, base.with(failure, count, users))
+	}
+	f(key{Kind: pushdapi.RequestDeliver, App: "small", Reason: "overflow"}, 6, 6, `^critical dropping: about 6 of 6 users`)
+	f(key{Kind: pushdapi.RequestDeliver, Reason: "overflow"}, 6, 6, `^critical dropping: about 6 of 6 users`) // those without an application
+	f(key{Kind: pushdapi.RequestPublish, App: "small", Part: "small", Reason: "scope"}, 10, 0, `^critical publishes_refused`)
+}
+
+func TestSmallShareCountsOnlyIfItIsNew(t *testing.T) {
+	for _, failure := range []key{refused, {Kind: pushdapi.RequestConnect, Reason: "signature"}} {
+		r, base := newReplay(), nodeWith("gw-1", 1000, 1000)
+		r.expect(t, 30, none, base)
+		r.expect(t, 5, `^warning .* about 20 of`, base.with(failure, 20, 20))
+
+		r = newReplay()
+		r.expect(t, 30, none, nodeWith("gw-1", 0, 0))
+		for range 60 {
+			r.expect(t, 1, none, base.with(failure, 30, 30))
+		}
+		r.expect(t, 12, `^critical `, base.with(failure, 400, 400))
+		r.expect(t, 12, none, base.with(failure, 30, 30).with(key{Kind: pushdapi.RequestConnect}, 50, 0))
+	}
+}
+
+func TestAcknowledgedIncidentStaysListedAndReturnsIfItGrows(t *testing.T) {
+	r, base := newReplay(), nodeWith("gw-1", 50, 50)
+	r.expect(t, 20, `about 15 of 50`, base.with(refused, 1, 15))
+	r.state, _ = r.state.Acknowledge(pushdapi.Acknowledgement{Reason: "ticket 311"}, "maria", r.now)
+	r.restart(t)
+	got := r.expect(t, int(2*forgetTime/Step/100), none, base.with(refused, 0, 17)).Acknowledged
+	if len(got) != 1 || got[0].Users != 17 || got[0].Ack.By != "maria" || got[0].Ack.Reason != "ticket 311" {
+		t.Fatalf("got %+v", got)
+	}
+	before := r.state
+	if got := r.expect(t, 1, `about 25 of 50`, base.with(refused, 8, 25)); got.Acknowledged != nil || got.Incidents[0].Ack != nil {
+		t.Fatalf("got %+v", got)
+	}
+	if begun, _ := r.state.Changes(before); len(begun) != 1 {
+		t.Errorf("the timeline gets %+v", begun)
+	}
+	r.state, _ = r.state.Acknowledge(pushdapi.Acknowledgement{}, "maria", r.now)
+	if got := r.expect(t, 1, none, base).Acknowledged; got != nil {
+		t.Errorf("after the recovery: %+v", got)
+	}
+}
+
+func TestMissingUsersBecomeUsualADayAfterTheAcknowledgement(t *testing.T) {
+	r, drill := newReplay(), load(t, "balancer-refuses")
+	r.run(drill[:endStep])
+	r.state, _ = r.state.Acknowledge(pushdapi.Acknowledgement{}, "maria", r.now)
+	if got := r.run(slices.Repeat(drill[endStep-6:endStep], 10)); got.Acknowledged == nil {
+		t.Fatal("the incident is no longer listed")
+	}
+	r.now = r.now.Add(forgetTime)
+	if got := r.run(slices.Repeat(drill[endStep-6:endStep], 10)); got.Acknowledged != nil || got.Incidents != nil {
+		t.Errorf("got %+v", got)
+	}
+}
+
+// The groups had a tenth of the messages, and two thirds of the deliveries.
+func TestRenamedGroupsAreAnIncidentAndASilentBackEndIsANotice(t *testing.T) {
+	traffic := func(published, delivered, absent uint32) node {
+		return nodeWith("gw-1", 40, 40).with(key{Kind: kindPublished}, published, 0).with(key{Kind: kindDelivered}, delivered, 0).
+			with(key{Kind: kindUnreached, Reason: "absent"}, absent, 0)
+	}
+	for _, absent := range []uint32{0, 30} {
+		r := newReplay()
+		r.expect(t, 10, none, traffic(165+absent, 450, absent))
+		r.expect(t, 5, `^critical traffic_changed.*compare the names`, traffic(165+absent, 150, absent+15))
+
+		r = newReplay()
+		r.expect(t, 10, none, traffic(165+absent, 450, absent))
+		if got := r.expect(t, 5, none, traffic(150+absent, 150, absent)); len(got.Notices) != 1 {
+			t.Errorf("got the notices %+v", got.Notices)
+		}
+	}
+}
+
+func TestOneNodeIsJudgedWithoutItsBlockedClients(t *testing.T) {
+	f := func(failure key, users uint32, share float64, incidents int) {
+		t.Helper()
+		series := pushdapi.Series{SeriesKey: failure, Counts: slices.Repeat(pushdapi.Numbers{users}, 6), Users: sketchOf(float64(users))}
+		s := &pushdapi.Stats{Node: "gw-1", Series: []pushdapi.Series{series, {SeriesKey: key{Kind: kindConnections}, Counts: slices.Repeat(pushdapi.Numbers{40}, 12)}}}
+		s.Online, s.Failures = map[string]pushdapi.Online{"": {Users: 40}}, []pushdapi.Series{series}
+		if got := OfNode(s); UnservedShare(s) != share || len(got) != incidents {
+			t.Errorf("%v: the share is %v, with %q", failure, UnservedShare(s), describe(got))
+		}
+	}
+	f(refused, 10, 0.25, 1)
+	f(refused, 1, 0, 0)
+	f(key{Kind: pushdapi.RequestConnect, Reason: "max_conns"}, 10, 0.2, 1)
+	f(key{Kind: pushdapi.RequestBlocked, Reason: "denied"}, 30, 0, 0)
+	f(key{Kind: pushdapi.RequestClose, Reason: "gone"}, 2, 0, 0)
+}
