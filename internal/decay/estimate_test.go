@@ -5,20 +5,14 @@ import (
 	"testing"
 )
 
-// 600,000 messages queued, 40,000 leave and about 25,400 arrive per second: the
-// newest waits 15 s, yet the queue is empty only after 41 s.
-func TestEstimatesOfWaitAndDrainDiffer(t *testing.T) {
+// 600,000 messages are queued, 40,000 leave and about 25,400 arrive per second, so the queue is empty after 41 s.
+func TestDrainCountsTheArrivals(t *testing.T) {
 	near := func(got, want, tol float64, what string) {
 		t.Helper()
 		if math.Abs(got-want) > tol {
 			t.Errorf("%s = %v, want %v ± %v", what, got, want, tol)
 		}
 	}
-	w := Wait(600_000, 40_000, 10)
-	if w.State != Known {
-		t.Fatalf("wait is %s", w.State)
-	}
-	near(w.Seconds, 15, 1e-9, "wait")
 	d := Drain(600_000, 25_366, 40_000, 10, 0)
 	if d.State != Known {
 		t.Fatalf("drain is %s", d.State)
@@ -48,24 +42,6 @@ func TestDrainStates(t *testing.T) {
 	f(110, 25, 10, 10, 110, Growing, 0) // at the limit
 	f(50, 25, 10, 10, 0, Growing, 0)    // no limit
 	f(50, 10, 25, 10, 110, Known, 0)
-}
-
-func TestWaitStates(t *testing.T) {
-	f := func(q, mu, tau float64, want State) {
-		t.Helper()
-		e := Wait(q, mu, tau)
-		if e.State != want {
-			t.Errorf("Wait(%v, %v, %v) = %+v, want %s", q, mu, tau, e, want)
-		}
-		if e.State == Unsure && !(e.Low > 0 && !math.IsInf(e.Low, 0)) {
-			t.Errorf("Wait(%v, %v, %v): unsure without a lower bound: %+v", q, mu, tau, e)
-		}
-	}
-	f(0, 10, 10, None)
-	f(5, 0, 10, Unsure)
-	f(5, 0.1, 10, Unsure) // two departures
-	f(5, 0.1, 100, Known) // twenty
-	f(5, 10, 10, Known)
 }
 
 func TestStateWords(t *testing.T) {

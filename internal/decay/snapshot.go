@@ -11,7 +11,7 @@ import (
 type Snapshot struct {
 	In, Out, Bytes, Level, Peak [3]float64
 	// Tau is the time in seconds that each window stands for, to be used in
-	// Wait and Drain: the horizon for an old connection, about half the age
+	// Drain: the horizon for an old connection, about half the age
 	// for a young one.
 	Tau [3]float64
 }
@@ -30,9 +30,8 @@ func (w *Windows) Snapshot(now, ageMs, q uint32) (s Snapshot) {
 	e := factors(gap(now, w.At))
 	age := float64(max(ageMs, 1)) / 1000
 	for i, tau := range taus {
-		fill, span := 1.0, tau
+		fill, span := Fill(i, ageMs), tau
 		if ageMs != AgeUnknown {
-			fill = -math.Expm1(-age / tau)
 			span = tau * math.Tanh(age/tau/2)
 		}
 		s.In[i] = float64(w.In[i]) * e[i] / fill
@@ -43,18 +42,6 @@ func (w *Windows) Snapshot(now, ageMs, q uint32) (s Snapshot) {
 		s.Tau[i] = span
 	}
 	return s
-}
-
-// Wait estimates the wait of the newest of q messages from window i. When too
-// few messages left to know, only the time during which messages were there to
-// leave counts as evidence: Level/q of the window. So a queue that filled this
-// instant has Low near 0, one that has been stuck for long a high one.
-func (s *Snapshot) Wait(i int, q float64) Estimate {
-	e := Wait(q, s.Out[i], s.Tau[i])
-	if e.State == Unsure {
-		e.Low = q / scoreUpper(s.Out[i], s.Tau[i]*min(1, s.Level[i]/q))
-	}
-	return e
 }
 
 // Drain estimates when q messages will be gone, from window i; limit is the

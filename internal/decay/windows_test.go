@@ -191,22 +191,6 @@ func TestRateAndBoundAgreeWithSnapshot(t *testing.T) {
 	}
 }
 
-// A queue that filled this instant may go at once; one that stood for long with
-// nothing leaving will not.
-func TestWaitTellsStuckFromJustFilled(t *testing.T) {
-	var stuck, fresh Windows
-	stuck.Add(0, 100, 0, 0, 0, 100)
-	s := stuck.Snapshot(60_000, AgeUnknown, 100)
-	if e := s.Wait(1, 100); e.State != Unsure || e.Low < 100 {
-		t.Errorf("stuck for 60 s: %+v, want unsure with Low of minutes", e)
-	}
-	fresh.Add(60_000, 100, 0, 0, 0, 100)
-	s = fresh.Snapshot(60_001, AgeUnknown, 100)
-	if e := s.Wait(1, 100); e.State != Unsure || e.Low > 0.1 {
-		t.Errorf("filled 1 ms ago: %+v, want unsure with Low near 0", e)
-	}
-}
-
 func TestLoadAndStoreCopyAll(t *testing.T) {
 	w := Windows{At: 3}
 	w.Add(9, 1, 2, 3, 4, 5)

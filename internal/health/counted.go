@@ -24,7 +24,7 @@ type row struct{ request, app string }
 func tallies(s *pushdapi.Stats) map[row]tally {
 	all := map[row]tally{
 		{pushdapi.RequestPublish, ""}: publishes(s, s.Totals.Published, s.DroppedBy, func(pushdapi.TrafficRow) bool { return true }),
-		{pushdapi.RequestDeliver, ""}: deliveries(s.Totals.Delivered, s.DroppedBy),
+		{pushdapi.RequestDeliver, ""}: deliveries(s.Service),
 		{pushdapi.RequestWebhook, ""}: webhooks(s.BackEnds()...),
 	}
 	const overRate = "app_rate" // the application counts these itself, whatever the token
@@ -34,7 +34,7 @@ func tallies(s *pushdapi.Stats) map[row]tally {
 		})
 		publish.failed[failure{reason: overRate}] = a.RefusedBy["publish_rate_max"]
 		all[row{pushdapi.RequestPublish, a.Name}] = publish
-		all[row{pushdapi.RequestDeliver, a.Name}] = deliveries(a.Delivered, s.AppDrops[a.Name])
+		all[row{pushdapi.RequestDeliver, a.Name}] = deliveries(a.Service)
 		all[row{pushdapi.RequestWebhook, a.Name}] = webhooks(a.Events, a.Webhooks)
 	}
 	return all
@@ -58,12 +58,15 @@ func publishes(s *pushdapi.Stats, accepted uint64, dropped map[string]uint64, in
 	return tally{accepted - min(accepted, notStored), failed}
 }
 
-func deliveries(delivered uint64, dropped map[string]uint64) tally {
-	t := tally{delivered, map[failure]uint64{}}
-	for reason, n := range dropped {
-		if !slices.Contains(IntendedDrops(), reason) {
-			t.failed[failure{reason: reason}] = n
-		}
+// deliveries reads the measure of service, which may be nil.
+func deliveries(s *pushdapi.Service) tally {
+	t := tally{0, map[failure]uint64{}}
+	if s == nil {
+		return t
+	}
+	t.succeeded = s.Totals.Delivered
+	for reason, n := range s.Totals.LostBy {
+		t.failed[failure{reason: reason}] = n
 	}
 	return t
 }

@@ -18,7 +18,7 @@ func TestRatesByApplicationAndWindow(t *testing.T) {
 		s.Apps = []pushdapi.App{{Name: "chat", Published: second}, {Name: "shop", Published: good, Delivered: good, Webhooks: &pushdapi.Events{Sent: good, Retries: bad}}}
 		s.TokenApps = map[string]string{"web": "shop"}
 		s.APIRefusals = []pushdapi.TrafficRow{{Name: "web", Code: "scope", Total: bad / 100, Extra: bad / 100 * 99}}
-		s.AppDrops = map[string]map[string]uint64{"shop": {"ttl": bad, "coalesced": good}}
+		s.Apps[1].Service = &pushdapi.Service{Totals: pushdapi.ServiceTotals{Delivered: good, LostBy: map[string]uint64{"ttl": bad / 2, pushdapi.LostInGap: bad / 2}}}
 		m.Check(s)
 	}
 	var got string
@@ -41,11 +41,11 @@ func TestPublishesThatTheStoreRefusesAreNoSuccess(t *testing.T) {
 	before.Totals.Published, now.Totals.Published = 50, 150
 	now.APIRefusals = []pushdapi.TrafficRow{{Name: "web", Code: "store", Total: 9}}
 	now.DroppedBy = map[string]uint64{"store": 90}
-	if got := countedOutcomes(now, before)[1]; got.Request != pushdapi.RequestPublish || got.Succeeded != 10 || got.Refused != 90 || got.Total != 150 {
+	if got := countedOutcomes(now, before)[0]; got.Request != pushdapi.RequestPublish || got.Succeeded != 10 || got.Refused != 90 || got.Total != 150 {
 		t.Errorf("%+v", got)
 	}
 	now.APIRefusals[0].Total = 90
-	if got := countedOutcomes(now, before)[1]; got.Refused != 90 || got.Reason != "store" || got.Source != "web" {
+	if got := countedOutcomes(now, before)[0]; got.Refused != 90 || got.Reason != "store" || got.Source != "web" {
 		t.Errorf("all failures are refusals of one token: %+v", got)
 	}
 }

@@ -14,6 +14,9 @@ const (
 	CrashWindow = 15 * time.Minute
 )
 
+// crashProofMin is the shortest run that ends a crash loop.
+const crashProofMin = time.Minute
+
 // packetLoss also looks at all connections, because a few clients on bad networks may be the only busy ones.
 func packetLoss(s, _ *pushdapi.Stats) string {
 	const lossyMin, sampleMin = 3, 40
@@ -27,7 +30,11 @@ func packetLoss(s, _ *pushdapi.Stats) string {
 	return fmt.Sprintf("packet loss delays the messages of %d of %d sampled clients; check the network and firewalls between them and the node", p.Lossy, p.Sampled)
 }
 
+// crashLoop ends when the node has been ready for clearly longer than it used to last between two crashes.
 func crashLoop(s, _ *pushdapi.Stats) string {
+	if s.State == "serving" && s.UptimeSeconds >= max(crashProofMin, 2*s.CrashInterval).Seconds() {
+		return ""
+	}
 	if s.Crashes >= CrashesMax && s.OOMKills > 0 {
 		return fmt.Sprintf("crashed or was killed %d times in %g minutes, and probably ran out of memory (%s on the machine in between); raise the memory limit of %s",
 			s.Crashes, CrashWindow.Minutes(), units.Plural(s.OOMKills, "OOM kill"), units.Bytes(s.MemoryLimit.MaxBytes))

@@ -151,11 +151,13 @@ type Bucket struct {
 	Drops       uint64  `json:"drops"`
 	WaitSeconds float64 `json:"wait_seconds"` // the longest
 	RTTSeconds  float64 `json:"rtt_seconds"`  // the longest
+
+	Lost float64 `json:"lost,omitempty" added:"6"`
 }
 
 // Bucket returns the sums for a single connection.
 func (r *ConnRow) Bucket() Bucket {
-	b := Bucket{Connections: 1, Queued: r.Queued, Bytes: r.WaitingBytes(), In: r.In, Out: r.Out, Drops: r.Drops,
+	b := Bucket{Connections: 1, Queued: r.Queued, Bytes: r.WaitingBytes(), In: r.In, Out: r.Out, Drops: r.Drops, Lost: r.Lost,
 		WaitSeconds: r.Wait.Seconds, RTTSeconds: r.RTTSeconds}
 	if r.Wait.State == "unsure" {
 		b.WaitSeconds = r.Wait.Low
@@ -183,38 +185,21 @@ func (all Buckets) Add(key string, more *Bucket) {
 	b.In += more.In
 	b.Out += more.Out
 	b.Drops += more.Drops
+	b.Lost += more.Lost
 	b.WaitSeconds = max(b.WaitSeconds, more.WaitSeconds)
 	b.RTTSeconds = max(b.RTTSeconds, more.RTTSeconds)
 }
 
-// Worst returns the n worst buckets by a column of top. Among equals, the busier and then the larger comes first.
-func (all Buckets) Worst(by string, n int) []Bucket {
+// Worst returns the n buckets with the highest rank. Among equals, the busier and then the larger comes first.
+func (all Buckets) Worst(rank func(*Bucket) float64, n int) []Bucket {
 	list := make([]Bucket, 0, len(all))
 	for _, b := range all {
 		list = append(list, *b)
 	}
 	slices.SortFunc(list, func(a, b Bucket) int {
-		return cmp.Or(cmp.Compare(b.score(by), a.score(by)), cmp.Compare(b.Out, a.Out), cmp.Compare(b.Connections, a.Connections), strings.Compare(a.Key, b.Key))
+		return cmp.Or(cmp.Compare(rank(&b), rank(&a)), cmp.Compare(b.Out, a.Out), cmp.Compare(b.Connections, a.Connections), strings.Compare(a.Key, b.Key))
 	})
 	return list[:min(n, len(list))]
-}
-
-func (b *Bucket) score(by string) float64 {
-	switch by {
-	case "wait":
-		return b.WaitSeconds
-	case "bytes":
-		return float64(b.Bytes)
-	case "in":
-		return b.In
-	case "out":
-		return b.Out
-	case "drops":
-		return float64(b.Drops)
-	case "rtt":
-		return b.RTTSeconds
-	}
-	return float64(b.Queued)
 }
 
 // IsSocketID reports whether a text has the form of the socket IDs that nodes give to a dialect's clients.

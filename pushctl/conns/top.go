@@ -4,11 +4,13 @@ import (
 	"context"
 	"strings"
 
+	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/column"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/outside"
 	"github.com/pushfleet/pushfleet/pushctl/table"
-	"github.com/urfave/cli/v2"
 )
 
 // Top shows the worst connections.
@@ -20,9 +22,9 @@ func Top(e *app.Env) *cli.Command {
 		UsageText: "pushctl top [--by COLUMN] [--window S] [--where EXPR] [-n N] [-w [SECONDS]]\n" +
 			"pushctl top --pid P|--unit NAME [--port N,…] [--by COLUMN] [-n N] [-w]\n" +
 			"pushctl top tokens|groups|users|apps|addresses|refusals",
-		Description: `The WAIT column shows how long a message would wait if it were sent now. WAIT and BYTES include data that the client has not acknowledged. The DRAIN column estimates the time until the queue is empty. It shows "never" if the queue is growing, and "unsure" if the data is inconclusive.
+		Description: `The WAIT column shows how old the messages are when the client gets them, wherever they have waited. BYTES includes data that the client has not acknowledged. LOST/s also counts gaps, and the messages of groups that the client was refused. The DRAIN column estimates the time until the queue is empty. It shows "never" if the queue is growing, and "unsure" if the data is inconclusive.
 
-The filter expression EXPR can use these fields: conn, user, proto, age, queued, bytes, in, out, wait, drain, drops, rtt and peak. Numbers in the expression may have a unit, as in "5s".
+The filter expression EXPR can use these fields: ` + app.List(column.Fields(), "and") + `. Numbers in the expression may have a unit, as in "5s".
 
 With --pid or --unit, the command inspects any server on this host by reading the kernel's socket statistics. It then counts bytes instead of messages, and cannot see queues inside the server.
 
@@ -33,7 +35,7 @@ With --pid or --unit, the command inspects any server on this host by reading th
   pushctl top -w                live view; ? lists the keys
   pushctl top --pid 4711 -w     nginx, mosquitto or any other server`,
 		Flags: app.Flags([]cli.Flag{
-			app.ChoiceFlag("by", "sort by `COLUMN`, worst first: "+strings.Join(table.TopKeys(), ", "), "wait", table.TopKeys()),
+			app.ChoiceFlag("by", "sort by `COLUMN`, worst first: "+strings.Join(column.Sortable(), ", "), column.Default, column.Sortable()),
 			app.ChoiceFlag("window", "show rates over the last `S` seconds: 1, 10 or 100", "10", []string{"1", "10", "100"}),
 			&cli.StringFlag{Name: "where", Usage: "show only connections for which `EXPR` is true"},
 			&cli.IntFlag{Name: "n", Usage: "show at most `N` rows", Value: 20},

@@ -7,7 +7,8 @@ import (
 	"unicode/utf8"
 
 	tea "charm.land/bubbletea/v2"
-	"github.com/pushfleet/pushfleet/pushctl/table"
+
+	"github.com/pushfleet/pushfleet/internal/column"
 )
 
 // key acts on one key in the mode that the view is in.
@@ -36,7 +37,7 @@ func (m *topModel) listKey(k tea.KeyPressMsg) tea.Cmd {
 	case "q", "esc":
 		return tea.Quit
 	case "s":
-		m.query.By = after(table.TopKeys(), m.query.By)
+		m.query.By = after(column.Sortable(), m.query.By)
 		m.chosen = ""
 		return m.changed()
 	case "v", "tab":

@@ -10,6 +10,8 @@ import (
 
 	tea "charm.land/bubbletea/v2"
 	"github.com/charmbracelet/x/ansi"
+
+	"github.com/pushfleet/pushfleet/internal/column"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
@@ -153,7 +155,7 @@ func TestLiveSortAndWindow(t *testing.T) {
 	l.want("by queued, window 100 s")
 	l.keys("st") // hit together
 	l.want("by bytes, window 1 s")
-	for range len(table.TopKeys()) - 2 {
+	for range len(column.Sortable()) - 2 {
 		l.keys("s")
 	}
 	l.want("by wait")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushfleet/pushfleet/internal/column"
 	"github.com/pushfleet/pushfleet/internal/decay"
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/internal/why"
@@ -49,8 +50,8 @@ func Top(o *app.Options, c *cli.Context, every time.Duration) error {
 		return err
 	case q.n < 1:
 		return app.Usagef("-n %d: expected at least 1", q.n)
-	case q.by == "drops":
-		return app.Usagef("--by drops: the kernel cannot see messages that a server drops; use --by wait")
+	case q.by == "drops" || q.by == "lost" || q.by == "peak":
+		return app.Usagef("--by %s: the kernel cannot see messages that a server drops or queues; use --by wait", q.by)
 	case c.IsSet("where"):
 		return app.Usagef("--where needs a pushd node; select connections with --port, or filter the output of -o ndjson")
 	}
@@ -210,7 +211,7 @@ func (d *topDoc) grid() *table.Grid {
 		}
 		g.Rows = append(g.Rows, []table.Text{{S: r.Peer}, {S: r.Local}, size(r.QueuedBytes), size(r.UnreadBytes),
 			rate(r.In.S1), rate(r.In.S10), rate(r.In.S100), rate(r.Out.S1), rate(r.Out.S10), rate(r.Out.S100),
-			{S: table.Estimate(r.Wait)}, {S: table.Estimate(r.Drain)}, {S: units.Cell(r.RTTSeconds)}, held, {S: cmp.Or(r.HeldBy.Cause, units.Dash)}})
+			{S: column.Estimate(r.Wait)}, {S: column.Estimate(r.Drain)}, {S: units.Cell(r.RTTSeconds)}, held, {S: cmp.Or(r.HeldBy.Cause, units.Dash)}})
 	}
 	return g
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/charmbracelet/x/ansi"
 
+	"github.com/pushfleet/pushfleet/internal/column"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
@@ -85,7 +86,7 @@ func closedCells(r *ClosedRow, id string, now time.Time) []Text {
 		{S: Safe(name(r.Node))}, {S: when(r.At, now)}, {S: Safe(or(id))}, {S: Safe(or(r.shownUser()))}, {S: or(r.Proto)},
 		{Safe(r.Reason), mark}, {S: units.Cell(r.AgeSeconds)}, {S: countCell(int64(r.Delivered))}, {S: countCell(r.Queued)},
 		dropCell(r.Drops), {S: bytesCell(r.QueuedB)}, {S: units.Figure(r.In10)},
-		{S: units.Figure(r.Out10)}, {S: level(r.Peak100)}, {S: rttCell(r.RTTSeconds)},
+		{S: units.Figure(r.Out10)}, {S: column.Mean(r.Peak100)}, {S: rttCell(r.RTTSeconds)},
 		{S: countCell(int64(r.Received))}, {S: Safe(or(r.Peer))}, {S: Safe(or(r.Client))}, {S: Safe(r.Detail)}}
 }
 

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/pushfleet/pushfleet/internal/column"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
@@ -95,8 +96,9 @@ func connRates(c *pushdapi.Conn) []string {
 		row("in", "", c.Rates.In, connRate, "", ""),
 		row("out", "", c.Rates.Out, connRate, "", ""),
 		row("bytes", "", c.Rates.Bytes, units.ByteRate, "", ""),
-		row("queued", units.Count(c.Queued), c.Rates.Level, level, orNone(c.Peak > 0, level(c.Peak)), limit),
+		row("queued", units.Count(c.Queued), c.Rates.Level, column.Mean, orNone(c.Peak > 0, column.Mean(c.Peak)), limit),
 	}
+	lines = append(lines, connService(c.Service)...)
 	if c.Queued == 0 && c.Wait.State != "known" {
 		return lines
 	}
@@ -104,6 +106,20 @@ func connRates(c *pushdapi.Conn) []string {
 	return append(lines,
 		connEstimate("wait", c.Wait, c.WaitBy, orNone(c.OldestSeconds > 0, "oldest "+units.Seconds(c.OldestSeconds))),
 		connEstimate("drain", c.Drain, c.DrainBy, size))
+}
+
+// connService shows the age of the delivered messages, and the losses if there are any.
+func connService(s *pushdapi.Service) (lines []string) {
+	if s == nil {
+		return nil
+	}
+	if s.Lost.S100 > 0 {
+		lines = append(lines, connLine("lost", "", connRate(s.Lost.S1), connRate(s.Lost.S10), connRate(s.Lost.S100), "", "of "+connRate(s.Owed.S10)+" owed"))
+	}
+	if s.Age.S100 > 0 {
+		lines = append(lines, connLine("age", "", rttCell(s.Age.S1), rttCell(s.Age.S10), rttCell(s.Age.S100), "", "since the publish"))
+	}
+	return lines
 }
 
 // connRate keeps a decimal where top does, so that the two agree.
@@ -115,7 +131,7 @@ func connRate(v float64) string {
 }
 
 func connEstimate(label string, now pushdapi.Estimate, by map[string]pushdapi.Estimate, text string) string {
-	return connLine(label, Estimate(now), Estimate(by["1s"]), Estimate(by["10s"]), Estimate(by["100s"]), "", text)
+	return connLine(label, column.Estimate(now), column.Estimate(by["1s"]), column.Estimate(by["10s"]), column.Estimate(by["100s"]), "", text)
 }
 
 // connDrops is the line on where the queue goes and what it lost.

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/column"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
@@ -52,7 +53,7 @@ func nodeCells(n *keeperapi.NodeInfo, now time.Time) []Text {
 	state, mark := NodeState(n, now)
 	knobs, knobMark := nodeKnobs(n)
 	return []Text{{S: Safe(n.ID)}, {state, mark}, {S: Safe(or(n.Version))}, {knobs, knobMark},
-		load("conns", func(v float64) string { return units.Count(int64(v)) }), load("published.10s", units.Rate), load("queued", level),
+		load("conns", func(v float64) string { return units.Count(int64(v)) }), load("published.10s", units.Rate), load("queued", column.Mean),
 		load("drops.10s", units.Rate), load("cpu", units.Percent), {S: labels(n.Labels)}, {S: Safe(or(n.Address))},
 		{S: Safe(or(n.Schema[:min(8, len(n.Schema))]))}, {S: ago(n.Joined, now)}}
 }

@@ -6,14 +6,15 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/column"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
 func TestEstimate(t *testing.T) {
 	f := func(e pushdapi.Estimate, want string) {
 		t.Helper()
-		if got := Estimate(e); got != want {
-			t.Errorf("Estimate(%+v) = %q, want %q", e, got, want)
+		if got := column.Estimate(e); got != want {
+			t.Errorf("column.Estimate(%+v) = %q, want %q", e, got, want)
 		}
 	}
 	f(pushdapi.Estimate{}, "–")
@@ -200,7 +201,7 @@ func wildRow(r *rand.Rand) pushdapi.ConnRow {
 }
 
 func wildTop(r *rand.Rand) []string {
-	t := &pushdapi.Top{Node: "gw-1", At: time.Now(), By: TopKeys()[r.IntN(8)], Window: 10, Connections: int64(min(wild(r), 1e7)), WithQueue: int64(min(wild(r), 1e7))}
+	t := &pushdapi.Top{Node: "gw-1", At: time.Now(), By: column.Sortable()[r.IntN(len(column.Sortable()))], Window: 10, Connections: int64(min(wild(r), 1e7)), WithQueue: int64(min(wild(r), 1e7))}
 	for range r.IntN(8) {
 		t.Rows = append(t.Rows, wildRow(r))
 	}

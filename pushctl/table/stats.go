@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/pushfleet/pushfleet/internal/column"
 	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
@@ -244,7 +245,7 @@ func statsRates(s *pushdapi.Stats, wide bool) []string {
 		windows("delivered", "", s.Delivered, units.Rate, latency(s.Latency, wide)),
 		windows("bytes out", "", s.BytesOut, units.ByteRate, ""),
 		windows("received", "", s.Received, units.Rate, ""),
-		windows("queued", units.Count(q.Messages), q.Level, level, orNone(q.OldestSeconds > 0, "oldest "+units.Seconds(q.OldestSeconds))),
+		windows("queued", units.Count(q.Messages), q.Level, column.Mean, orNone(q.OldestSeconds > 0, "oldest "+units.Seconds(q.OldestSeconds))),
 	)
 	if q.LateSeconds > 0 {
 		lines = append(lines, join("  late", []string{units.Plural(q.Late, "connection"), "up to " + units.Seconds(round(q.LateSeconds)),
@@ -255,18 +256,24 @@ func statsRates(s *pushdapi.Stats, wide bool) []string {
 			units.Count(q.Conns) + " queued", orNone(q.OverSoft > 0, units.Count(q.OverSoft)+" over soft limit"),
 			orNone(q.OverHard > 0, units.Count(q.OverHard)+" at hard limit"), units.Bytes(q.Bytes)}))
 	}
+	lines = append(lines, statsService(s.Service)...)
 	lines = append(lines, reasons("dropped", s.Dropped, s.DroppedBy)...)
 	return append(lines, reasons("closed", s.Closed, s.ClosedBy)...)
 }
 
-func level(v float64) string {
-	if v == 0 {
-		return units.Dash
+// statsService shows the messages that were lost or late, if there are any.
+func statsService(s *pushdapi.Service) []string {
+	if s == nil || s.Unserved == 0 && s.Untimely(100) < 0.0005 {
+		return nil
 	}
-	if v >= 10 {
-		return units.Large(v)
+	share := func(of func(int) float64) pushdapi.Windows {
+		return pushdapi.Windows{S1: 100 * of(1), S10: 100 * of(10), S100: 100 * of(100)}
 	}
-	return units.Figure(v)
+	unserved := orNone(s.Unserved > 0, units.Plural(s.Unserved, "user")+" unserved")
+	return []string{
+		windows("lost or late", "", share(s.Untimely), units.Percent, unserved),
+		windows("lost", "", share(s.LostShare), units.Percent, ""),
+	}
 }
 
 func latency(q pushdapi.Quantiles, wide bool) string {

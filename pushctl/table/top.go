@@ -3,11 +3,11 @@ package table
 import (
 	"cmp"
 	"fmt"
-	"math"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/column"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
@@ -32,12 +32,6 @@ type TopView struct {
 	Buckets     []pushdapi.Bucket
 	Busiest     bool // no connection is slow, so Rows are the busiest
 }
-
-// Columns to sort by, in the order the live view cycles through them.
-var topKeys = []string{"wait", "queued", "bytes", "drain", "in", "out", "drops", "rtt"}
-
-// TopKeys lists the columns to sort by.
-func TopKeys() []string { return slices.Clone(topKeys) }
 
 // Merge puts the answers of several nodes into one, the n worst rows first.
 func Merge(tops []*pushdapi.Top, n int) *TopView {
@@ -64,11 +58,9 @@ func Merge(tops []*pushdapi.Top, n int) *TopView {
 			v.Rows = append(v.Rows, TopRow{t.Node, r})
 		}
 	}
-	v.Buckets = buckets.Worst(v.By, n)
-	if len(tops) > 1 {
-		slices.SortStableFunc(v.Rows, func(a, b TopRow) int {
-			return cmp.Compare(worth(&b.ConnRow, v.By), worth(&a.ConnRow, v.By))
-		})
+	v.Buckets = buckets.Worst(column.BucketRank(v.By), n)
+	if by := column.Find(v.By); len(tops) > 1 && by != nil && by.Rank != nil {
+		slices.SortStableFunc(v.Rows, func(a, b TopRow) int { return cmp.Compare(by.Rank(&b.ConnRow), by.Rank(&a.ConnRow)) })
 	}
 	if n > 0 && len(v.Rows) > n {
 		v.Rows = v.Rows[:n]
@@ -102,64 +94,9 @@ func (v *TopView) ID(r *TopRow) string {
 	return r.Conn
 }
 
-// worth orders rows by a column, the larger the worse.
-func worth(r *pushdapi.ConnRow, by string) float64 {
-	switch by {
-	case "bytes":
-		return float64(r.WaitingBytes())
-	case "wait":
-		return timeWorth(r.Wait, r.Queued)
-	case "drain":
-		return timeWorth(r.Drain, r.Queued)
-	case "in":
-		return r.In
-	case "out":
-		return r.Out
-	case "drops":
-		return float64(r.Drops)
-	case "rtt":
-		return r.RTTSeconds
-	}
-	return float64(r.Queued)
-}
-
-// timeWorth puts what grows first, the nearest to its limit at the top, then
-// known times, then what is unsure by its queue, then nothing. Nodes rank alike.
-func timeWorth(e pushdapi.Estimate, queued int64) float64 {
-	switch e.State {
-	case "growing":
-		return math.MaxFloat64 / (1 + e.CapSeconds)
-	case "known":
-		return 1 + e.Seconds
-	case "unsure":
-		return 1 - 1/(2+float64(queued))
-	}
-	return 0
-}
-
-// Estimate writes a time that was estimated: 1m44s, never, unsure, or a dash.
-func Estimate(e pushdapi.Estimate) string {
-	switch e.State {
-	case "known":
-		return units.Cell(e.Seconds)
-	case "growing":
-		return "never"
-	case "unsure":
-		return "unsure"
-	}
-	return units.Dash
-}
-
-func estimateMark(e pushdapi.Estimate) Mark {
-	switch {
-	case e.State == "growing":
-		return Bad
-	case e.State == "known" && e.Seconds >= 5:
-		return Warn
-	case e.State == "unsure" || e.State == "none" || e.State == "":
-		return Faint
-	}
-	return Plain
+// markOf returns the mark for a cell's level.
+func markOf(l column.Level) Mark {
+	return [...]Mark{column.Plain: Plain, column.Faint: Faint, column.Warning: Warn, column.Bad: Bad}[l]
 }
 
 // TopTitle is the line above the table.
@@ -193,44 +130,42 @@ func Clock(t time.Time) string { return t.Local().Format("15:04:05.0") }
 // TopGrid is the table of top; the marks add no meaning. A live view gives
 // minimum widths to keep columns where they are.
 func TopGrid(v *TopView, mins []int) *Grid {
-	g := &Grid{Columns: []Column{
-		{Head: "NODE", Wide: true}, {Head: "CONN", Min: 9}, {Head: "USER", Min: 9, Flex: true}, {Head: "PROTO", Spare: v.By == "bytes"},
-		{Head: "AGE", Right: true, Wide: true}, {Head: "QUEUED", Right: true}, {Head: "BYTES", Right: true, Min: 6, Spare: v.By != "bytes"},
-		{Head: "PEAK", Right: true, Wide: true}, {Head: "IN/s", Right: true, Min: 5}, {Head: "OUT/s", Right: true, Min: 5},
-		{Head: "OUT B/s", Right: true, Wide: true}, {Head: "WAIT", Right: true, Min: 6}, {Head: "DRAIN", Right: true, Min: 6},
-		{Head: "LIMIT IN", Right: true, Wide: true}, {Head: "DROPS", Right: true}, {Head: "RTT", Right: true, Wide: true}}}
-	// Sorted by a time or size that the narrow form has no room for, its column
-	// takes the place of BYTES.
-	if v.By == "rtt" {
-		g.Columns[6].Wide, g.Columns[15].Wide = true, false
-	}
-	sorted := map[string]int{"queued": 5, "bytes": 6, "in": 8, "out": 9, "wait": 11, "drain": 12, "drops": 14, "rtt": 15}
-	if i, ok := sorted[v.By]; ok {
-		g.Columns[i].Mark = Strong
+	columns := column.All()
+	g := &Grid{Columns: []Column{{Head: "NODE", Wide: true}}}
+	sorted := column.Find(v.By)
+	for _, c := range columns {
+		shown := Column{Head: c.Head, Right: c.Text == nil, Min: c.Width, Flex: c.Flex, Wide: c.Wide, Spare: c.Spare}
+		switch {
+		case sorted == nil:
+		case c.Name == sorted.Name:
+			shown.Mark, shown.Wide, shown.Spare = Strong, false, false
+		case c.Spare && sorted.Wide: // the sorted column takes its place
+			shown.Wide = true
+		case c.Name == "proto" && sorted.Spare:
+			shown.Spare = true
+		}
+		g.Columns = append(g.Columns, shown)
 	}
 	for i := range mins {
 		g.Columns[i].Min = max(g.Columns[i].Min, mins[i])
 	}
 	for i := range v.Rows {
-		g.Rows = append(g.Rows, topCells(&v.Rows[i], v.ID(&v.Rows[i])))
+		g.Rows = append(g.Rows, topCells(columns, v.Rows[i], v.ID(&v.Rows[i])))
 	}
 	return g
 }
 
-func topCells(r *TopRow, id string) []Text {
-	return []Text{
-		{S: Safe(name(r.Node))}, {S: Safe(id)}, {S: Safe(or(r.User))}, {S: r.Proto},
-		{S: units.Cell(r.AgeSeconds)}, {S: countCell(r.Queued)}, {S: bytesCell(r.WaitingBytes())},
-		{S: level(r.Peak)}, {S: units.Figure(r.In)}, {S: units.Figure(r.Out)},
-		{S: units.ByteRate(r.BytesOut)}, {Estimate(r.Wait), estimateMark(r.Wait)}, {Estimate(r.Drain), estimateMark(r.Drain)},
-		{S: limitIn(r.Drain)}, dropCell(r.Drops), {S: rttCell(r.RTTSeconds)}}
-}
-
-func limitIn(e pushdapi.Estimate) string {
-	if e.State != "growing" {
-		return units.Dash
+func topCells(columns []column.Column, r TopRow, id string) []Text {
+	r.Conn = id
+	cells := []Text{{S: Safe(name(r.Node))}}
+	for _, c := range columns {
+		cell := Text{S: Safe(c.Cell(&r.ConnRow))}
+		if c.Level != nil {
+			cell.Mark = markOf(c.Level(&r.ConnRow))
+		}
+		cells = append(cells, cell)
 	}
-	return units.Cell(e.CapSeconds)
+	return cells
 }
 
 func dropCell(n uint64) Text {
@@ -300,7 +235,7 @@ func NoRows(v *TopView) string {
 	if v.By == "queued" || v.By == "drain" {
 		return "no connection matches. To include delays in the network: pushctl top --by wait"
 	}
-	if v.By == "drops" || v.By == "rtt" {
+	if v.By == "drops" || v.By == "rtt" || v.By == "lost" {
 		return "no connection matches, or none has data for " + v.By
 	}
 	return "no connection matches"
@@ -322,6 +257,9 @@ func topNext(v *TopView) string {
 	}
 	if r.Drops > 0 {
 		what = append(what, "dropped "+units.Count(r.Drops))
+	}
+	if r.Lost >= 0.05 && r.Drops == 0 {
+		what = append(what, "loses "+units.Rate(r.Lost))
 	}
 	if len(what) == 0 {
 		return ""

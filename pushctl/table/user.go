@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/column"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
@@ -89,7 +90,7 @@ func User(w *Whereabouts, now time.Time, wide bool, st Style) []string {
 		for _, c := range there.Sessions {
 			groups := slices.Sorted(slices.Values(c.Groups))
 			g.Rows = append(g.Rows, []Text{{S: Safe(name(there.Node))}, {S: Safe(c.Conn)}, {S: or(c.Proto)}, {S: units.Cell(c.AgeSeconds)}, {S: countCell(c.Queued)},
-				{S: bytesCell(c.Bytes)}, {Estimate(c.Wait), estimateMark(c.Wait)}, dropCell(c.Drops), {S: Safe(or(strings.Join(groups, " ")))}})
+				{S: bytesCell(c.Bytes)}, {column.Estimate(c.Wait), markOf(column.EstimateLevel(c.Wait))}, dropCell(c.Drops), {S: Safe(or(strings.Join(groups, " ")))}})
 		}
 		if unanswered += there.Unanswered; there.Replay > 0 {
 			notes = append(notes, fmt.Sprintf("%s buffered on %s for replay", units.Plural(int64(there.Replay), "message"), Safe(name(there.Node))))

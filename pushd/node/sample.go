@@ -51,7 +51,7 @@ func (n *Node) sample(ctx context.Context, s *figures.Sample) {
 		s.Fleet = pushdapi.FleetOff
 	}
 	s.ExhaustedQuota = n.quota.Exhausted()
-	s.Crashes, s.OOMKills = n.journal.Crashes()
+	n.journal.AddCrashes(&s.Stats)
 	s.MemoryLimit = n.memory.Read()
 	s.Links = n.member.Links()
 	s.Delay = n.publish.Transit.Delay()
@@ -65,6 +65,7 @@ func (n *Node) sample(ctx context.Context, s *figures.Sample) {
 	for _, a := range n.shared.Apps.All() {
 		f := a.Figures(reactor.MS(n.shared.Clock.Now()))
 		f.Events, f.Webhooks = n.events.Figures(a.Name), n.pusher.hooks.Figures(a.Name)
+		f.Service = s.AppService[a.Name]
 		s.Apps = append(s.Apps, f)
 	}
 	s.ClosingSeconds = n.life.ClosingFor().Seconds() // read last, because the parts above may have closed meanwhile

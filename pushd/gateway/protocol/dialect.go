@@ -71,7 +71,7 @@ type Client interface {
 	// Pass. The dialect decides who may publish.
 	Execute(cmd Command) *CommandError
 	// CountSubscribe counts the outcome of a subscription. refusal is the fixed code of err, which is nil for a success.
-	CountSubscribe(refusal string, err error)
+	CountSubscribe(group, refusal string, err error)
 	// CountCommand is like CountSubscribe, for a login or a client event.
 	CountCommand(refusal string, err error)
 	// Member reports whether the connection is in a group, and as which member.

@@ -17,7 +17,8 @@ func (s *Set) HandOver(q *Q, c *handover.Conn, out *slab.Outgoing) {
 		c.Queue = append(c.Queue, handover.Queued{Msg: out.Name(n.Msg), Seq: n.Seq, Pos: n.Pos, At: n.At})
 	}
 	if w := s.Window(q); w != nil {
-		for _, v := range [...]*[3]float32{&w.In, &w.Out, &w.Bytes, &w.Level, &w.Peak} {
+		service := &s.Cols.Service[q.win]
+		for _, v := range [...]*[3]float32{&w.In, &w.Out, &w.Bytes, &w.Level, &w.Peak, &service.Age, &service.Lost} {
 			c.Windows = append(c.Windows, v[:]...)
 		}
 		c.WindowsAt = w.At
@@ -64,8 +65,9 @@ func (s *Set) TakeOver(q *Q, slot uint32, c *handover.Conn, in *slab.Incoming, n
 			copy(v[:], c.Windows[3*i:])
 		}
 		s.Cols.SetKeys(q.win, w.Keys(nowMS))
-		if q.Count > 0 {
-			s.Cols.Backlogs[q.win].Begin(w)
+		if len(c.Windows) >= 21 {
+			copy(s.Cols.Service[q.win].Age[:], c.Windows[15:])
+			copy(s.Cols.Service[q.win].Lost[:], c.Windows[18:])
 		}
 	}
 	s.sync(q, slot, 0)

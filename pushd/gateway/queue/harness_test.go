@@ -41,7 +41,7 @@ func newBench(t fataler, nodesMax int64, set ...string) *bench {
 	}
 	b.cols = &stats.Columns{Ident: make([]uint32, slots), Queued: make([]uint32, slots), QBytes: make([]uint32, slots),
 		Drops: make([]uint32, slots), RTT: make([]uint32, slots), Win: make([]decay.Windows, slots),
-		Keys: make([]decay.Keys, slots), Backlogs: make([]decay.Backlog, slots), Owner: make([]uint32, slots), WinOf: make([]uint32, slots)}
+		Keys: make([]decay.Keys, slots), Service: make([]decay.Service, slots), Owner: make([]uint32, slots), WinOf: make([]uint32, slots)}
 	if b.set, err = New("test", nodesMax, b.msgs, b.cols, make([]uint32, slots), k); err != nil {
 		t.Fatal(err)
 	}

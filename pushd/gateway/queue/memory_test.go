@@ -64,7 +64,7 @@ func TestNothingAllocates(t *testing.T) {
 		b.set.Offer(&q, 1, ref, 0, now)
 		node := b.set.First(&q, 1, now)
 		b.set.Pop(&q)
-		b.set.Account(&q, 1, 1, node.Len, uint64(now))
+		b.set.Account(&q, 1, 1, node.Len, 0, uint64(now))
 	})
 	if n != 0 {
 		t.Errorf("offer, first, pop and account allocate %v times", n)

@@ -57,7 +57,7 @@ func (m *machine) dropWaiting(rt *rapid.T) {
 
 func (m *machine) account(rt *rapid.T) {
 	x, slot := m.pick(rt)
-	m.set.Account(&x.q, slot, x.out, x.bytes, uint64(m.now))
+	m.set.Account(&x.q, slot, x.out, x.bytes, 0, uint64(m.now))
 	if touched := x.seq != x.counted || x.out > 0 || x.colCount != uint32(len(x.list)); touched {
 		x.colCount, x.colBytes = uint32(len(x.list)), x.bytes_()
 	}

@@ -125,7 +125,7 @@ func TestResetBeginsAnew(t *testing.T) {
 	b := newT(t)
 	var q Q
 	b.set.Offer(&q, 2, b.message(8, slab.Meta{}), 7, 3)
-	b.set.Account(&q, 2, 0, 0, 3)
+	b.set.Account(&q, 2, 0, 0, 0, 3)
 	if at, ok := b.set.Oldest(&q); !ok || at != 3 || b.cols.Queued[2] != 1 || b.set.Window(&q) == nil {
 		t.Fatalf("oldest %d %v, column %d", at, ok, b.cols.Queued[2])
 	}

@@ -65,7 +65,7 @@ func TestWindowsAgreeWithDecayComputedApart(t *testing.T) {
 				b.set.Pop(&q)
 			}
 		}
-		b.set.Account(&q, 1, out, bytes, now)
+		b.set.Account(&q, 1, out, bytes, 0, now)
 		if in > 0 || out > 0 {
 			a.add(now, float64(in), float64(out), float64(bytes), float64(before), float64(q.Count))
 		}
@@ -85,7 +85,7 @@ func TestWindowIsFreedWhenIdleAndTakenAgain(t *testing.T) {
 	touch := func(now uint32) {
 		b.set.Offer(&q, 1, b.message(8, slab.Meta{}), 0, now)
 		b.set.Pop(&q)
-		b.set.Account(&q, 1, 1, 8, uint64(now))
+		b.set.Account(&q, 1, 1, 8, 0, uint64(now))
 	}
 	touch(100)
 	f := func(now uint32, want bool) {
@@ -115,7 +115,7 @@ func TestWithoutAWindowLeftTheColumnsStillCount(t *testing.T) {
 	for i := range qs {
 		slot := uint32(i % slots)
 		b.set.Offer(&qs[i], slot, b.message(8, slab.Meta{}), 0, 1)
-		b.set.Account(&qs[i], slot, 0, 0, 1)
+		b.set.Account(&qs[i], slot, 0, 0, 0, 1)
 		if want := i < slots-1; (b.set.Window(&qs[i]) != nil) != want || b.cols.Queued[slot] != 1 || b.cols.QBytes[slot] != 8 {
 			t.Errorf("queue %d: window %v, want %v; columns %d, %d", i, b.set.Window(&qs[i]) != nil, want, b.cols.Queued[slot], b.cols.QBytes[slot])
 		}

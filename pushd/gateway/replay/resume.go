@@ -15,7 +15,7 @@ type Resume struct {
 
 	Messages []Message // oldest first; the caller owns one reference to each
 	Gap      bool      // Messages may be incomplete
-	Overflow bool      // they are incomplete for certain, because a buffer was too small
+	Overflow uint32    // at least so many messages are missing, because a buffer was too small
 	Pos      uint32    // the newest position; live messages have later positions
 
 	from    uint32 // the position before Messages
@@ -113,8 +113,11 @@ func (b Buffer) StartLive(q *Resume) {
 func (b Buffer) Replay(after uint32, q *Resume) {
 	messages, expired, holes := b.read(after, b.pos)
 	q.Messages = messages
-	q.Overflow = b.hasDropped(after)
-	q.Gap = expired || holes || q.Overflow
+	q.Overflow = 0
+	if b.hasDropped(after) {
+		q.Overflow = b.First() - after
+	}
+	q.Gap = expired || holes || q.Overflow > 0
 	if len(messages) > 0 {
 		q.from = messages[0].Pos - 1
 	}

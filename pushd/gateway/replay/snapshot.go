@@ -214,7 +214,9 @@ func (b Buffer) ResumeFrom(q *Request, s *Snapshot, out *Resume) {
 	}
 	b.Replay(after, out)
 	out.Gap = out.Gap || gap
-	out.Overflow = out.Overflow || gap && s != nil
+	if gap && s != nil {
+		out.Overflow = max(1, out.Overflow)
+	}
 }
 
 // newerThan returns the messages since the login that a snapshot lacks, after a hole if some are gone.

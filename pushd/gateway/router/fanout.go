@@ -19,6 +19,7 @@ type Route struct {
 func (g *Groups) SendLogged(name []byte, msg slab.Ref, mark uint64) (slab.Ref, Route) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
+	g.Wanted.Published(name)
 	route := g.send(name)
 	msg, route.Tag = g.Logs.Append(name, msg, mark)
 	return msg, route

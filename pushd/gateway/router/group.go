@@ -10,6 +10,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/meter/service"
 )
 
 // What joining a group can be refused for.
@@ -42,6 +43,7 @@ func (s *LoopSet) set(loop int, in bool) {
 type Groups struct {
 	Logs     *grouplog.Set
 	Activity *replay.Activity
+	Wanted   service.Wanted
 
 	loops int
 	max   *knob.Int
@@ -374,6 +376,19 @@ func (m *Members) Walk(group, cursor uint32, n int, fn func(slot uint32)) (next 
 		return 0, true
 	}
 	return cursor, false
+}
+
+// Peek calls fn for up to n of the members that a walk at the cursor has yet to visit.
+func (m *Members) Peek(group, cursor uint32, n int, fn func(slot uint32)) {
+	if cursor == 0 {
+		cursor = m.rolls[group].first
+	}
+	for ; n > 0 && cursor != 0; cursor = m.rec(cursor).next {
+		if rec := m.rec(cursor); rec.slot != left {
+			fn(rec.connSlot())
+			n--
+		}
+	}
 }
 
 // Stop ends a walk before its end.

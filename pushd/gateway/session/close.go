@@ -61,6 +61,7 @@ func (t *Table) release(slot uint32, c *conn.Conn) {
 		t.node.Meters.Closed.Add(closed)
 	}
 	t.conns.CountClose(c, &closed)
+	t.handshakes.CountAbandoned(slot, c)
 	t.instruments.History.Closing(closed.User)
 	t.free(slot, c)
 	t.instruments.History.Closed(&closed)

@@ -20,6 +20,14 @@ import (
 // Columns returns the statistics of all connections, which any goroutine may read.
 func (t *Table) Columns() *stats.Columns { return t.conns.Cols }
 
+// Source returns the loop's connections for a query, which any goroutine may run.
+func (t *Table) Source() stats.Source {
+	knobs := &t.node.QueueKnobs
+	oldest := func(slot uint32) (uint32, bool) { return t.conns.Queues.OldestRacy(&t.conns.Conn(slot).Queue) }
+	return stats.Source{Cols: t.conns.Cols, QueueMax: knobs.MessagesMax.Get(), QueueBytes: knobs.BytesMax.Get(),
+		Age: t.Age, Fill: t.Fill, Oldest: oldest, Late: t.Late()}
+}
+
 // Meter returns the metrics of the loop.
 func (t *Table) Meter() *instrument.Meter { return t.instruments.Meter }
 
@@ -72,31 +80,17 @@ func (t *Table) Describe(h push.Handle) (d pushdapi.Conn, ok bool) {
 	d.Totals.Offered = uint64(c.Queue.Seq)
 	d.Totals.Delivered, d.Totals.BytesOut = t.out.Sent(slot)
 	d.Totals.Received = t.in.Received(slot)
-	t.describeRates(c, &d)
+	src := t.Source()
+	src.Describe(slot, t.conns.NowMS, &d)
+	d.Harms = t.conns.Harms(slot, c)
 	unacked := t.conns.Cols.Unacked(slot)
 	d.UnackedBytes, d.UnackedSeconds = int64(unacked.Bytes), unacked.Seconds()
-	d.Wait = stats.AtLeast(d.Wait, max(d.LateSeconds, d.UnackedSeconds))
 	d.TCP = t.describeTCP(h, c)
 	if a, ok := t.conns.TLSConns.About(slot); ok {
 		d.TLS = &pushdapi.ConnTLS{Version: a.Version, Suite: a.Suite, Resumed: a.Resumed}
 	}
 	d.LoopTurn = t.instruments.Meter.TurnP99()
 	return d, true
-}
-
-func (t *Table) describeRates(c *conn.Conn, d *pushdapi.Conn) {
-	var w decay.Windows
-	if p := t.conns.Queues.Window(&c.Queue); p != nil {
-		w = *p
-	} else {
-		w.At = t.conns.NowMS
-	}
-	s := w.Snapshot(t.conns.NowMS, t.conns.NowMS-c.Opened(), c.Queue.Count)
-	d.Rates = stats.Rates(&s)
-	d.WaitBy, d.DrainBy = stats.EstimatesBy(&s, float64(c.Queue.Count), t.queueLimit(c.Queue.Count, c.Queue.Bytes))
-	d.In, d.Out, d.BytesOut, d.Peak = s.In[1], s.Out[1], s.Bytes[1], s.Peak[1]
-	d.Wait = stats.Estimate(t.conns.Queues.Wait(&c.Queue, t.conns.NowMS, s.Wait(1, float64(c.Queue.Count))))
-	d.Drain = d.DrainBy["10s"]
 }
 
 func (t *Table) describeTCP(h push.Handle, c *conn.Conn) *pushdapi.TCP {
@@ -211,6 +205,7 @@ type Glance struct {
 	Drops   uint32             // messages dropped since it opened
 	Why     push.DropReason    // of the latest
 	Late    float64            // seconds by which the client reads late
+	Wait    float64            // see stats.Source.Wait, for the last second
 	Transit instrument.Transit // since some earlier glance
 }
 
@@ -222,6 +217,8 @@ func (t *Table) Glance(h push.Handle) (g Glance, ok bool) {
 	}
 	g = Glance{Queued: int64(c.Queue.Count), TCP: t.describeTCP(h, c), Walking: t.delivery.Active(), Thread: unix.Gettid(),
 		Drops: t.conns.Cols.Drops[h.Slot()], Why: c.Queue.Why(), Late: float64(t.heartbeat.LateBy(h.Slot())) / 1000}
+	src := t.Source()
+	g.Wait = src.Wait(h.Slot(), 0, reactor.MS(t.loop.Now()))
 	g.Transit = t.instruments.Meter.TransitOf(h.Slot())
 	if at, waits := t.conns.Queues.Oldest(&c.Queue); waits {
 		// At least 0: a message that came in this very turn may be newer than

@@ -74,6 +74,7 @@ func NewTable(node *conn.Shared, loop *reactor.Loop, capacity int) (*Table, erro
 	t.in = input.New(r, node, t.out, t.handshakes, t.members, t.rooms, t.positions, t.heartbeat, t.relay, t.instruments)
 	t.positions.Attach(t.joinFollowed, t.delivery.FanningOut)
 	r.Queues.OnDrop = t.dropped
+	r.Behind = t.heartbeat.Behind
 	return t, nil
 }
 
@@ -102,6 +103,7 @@ func (t *Table) reparse(slot uint32, c *conn.Conn) { t.in.Plaintext(slot, c, nil
 func (t *Table) dropped(slot uint32, msg slab.Ref, why push.DropReason) {
 	t.instruments.History.Dropped(t.conns.Handle(slot), msg, why)
 	t.instruments.Meter.Dropped(slot, why)
+	t.conns.Dropped(slot, t.conns.Conn(slot), why)
 	t.rooms.Dropped(slot, msg)
 }
 
@@ -198,6 +200,8 @@ func (t *Table) Tick() {
 	t.conns.Queues.Trim()
 	t.positions.Tick()
 	t.rooms.Tick()
+	t.delivery.CountOverdue()
+	t.conns.SweepUnserved(t.delivery.HasOverdue())
 	t.FlushHistory()
 	t.instruments.Meter.Advance()
 }

@@ -170,6 +170,7 @@ func (t *Table) takeOver(d *handover.Conn, fd int, in *slab.Incoming) error {
 		return err
 	}
 	t.positions.TakeOver(c, d)
+	t.conns.TakeOverService(d)
 	return nil
 }
 

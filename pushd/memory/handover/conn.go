@@ -42,10 +42,12 @@ type Conn struct {
 	HeadLen   uint32    `handover:"40"` // the length of a partly written frame, which another build may write differently
 	DropWhy   string    `handover:"36,omitempty"`
 	Queue     []Queued  `handover:"37"`
-	Windows   []float32 `handover:"38"` // of decay.Windows: In, Out, Bytes, Level, Peak for 1, 10, 100 s
+	Windows   []float32 `handover:"38"` // In, Out, Bytes, Level and Peak for 1, 10 and 100 s; after 0.5.0 also Age and Lost
 	WindowsAt uint32    `handover:"39"`
 
 	Mail []Mail `handover:"44+45+55,custom"` // the positions in the store, by user
+
+	Refusals []Refusal `handover:"90"` // subscriptions that it lacks; builds up to 0.5.0 skip them
 
 	Client  string `handover:"72,omitempty"` // name and version
 	Network uint8  `handover:"73"`           // a push.Network
@@ -74,6 +76,15 @@ const (
 	FlagCheckUser                       // the client is pushctl check; builds up to 0.3.0 ignore it
 	FlagBackEnd                         // its last request was for the API
 )
+
+// Refusal is a subscription that a connection was refused.
+//
+//handover:record
+type Refusal struct {
+	Group  string `handover:"1"`
+	Reason string `handover:"2"`
+	At     uint32 `handover:"3"` // ms clock
+}
 
 // Queued is a message that waits for a connection.
 //

@@ -114,6 +114,11 @@ func (r *Conn) Append(e *Enc) {
 	e.Bytes(1011, r.Request)
 	e.Bool(1012, r.Guest)
 	e.Bool(1001, r.Deflate)
+	for i := range r.Refusals {
+		var nested Enc
+		r.Refusals[i].Append(&nested)
+		e.Bytes(90, nested)
+	}
 }
 
 // Decode sets the fields that a record has, and appends to slices. Byte slices refer to the record.
@@ -240,6 +245,35 @@ func (r *Conn) Decode(record []byte) (err error) {
 			r.Guest = f.Uint != 0
 		case 1001:
 			r.Deflate = f.Uint != 0
+		case 90:
+			r.Refusals = append(r.Refusals, Refusal{})
+			err = cmp.Or(err, r.Refusals[len(r.Refusals)-1].Decode(f.Raw))
+		default:
+			err = cmp.Or(err, f.Unknown())
+		}
+	}
+	return cmp.Or(f.Err, err)
+}
+
+// Append adds the fields to e.
+func (r *Refusal) Append(e *Enc) {
+	e.Text(1, r.Group)
+	e.Text(2, r.Reason)
+	e.Uint(3, uint64(r.At))
+}
+
+// Decode sets the fields that a record has, and appends to slices. Byte slices refer to the record.
+// After ErrUnknown, all known fields are set.
+func (r *Refusal) Decode(record []byte) (err error) {
+	f := Read(record)
+	for f.Next() {
+		switch f.Num {
+		case 1:
+			r.Group = f.Text()
+		case 2:
+			r.Reason = f.Text()
+		case 3:
+			r.At = uint32(f.Uint)
 		default:
 			err = cmp.Or(err, f.Unknown())
 		}

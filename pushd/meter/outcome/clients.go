@@ -32,8 +32,8 @@ func (c Client) source() string {
 
 func (c Client) bit() uint16 { return uint16(c.hash() >> 16) }
 
-// fleetHash is the same for a named user at all addresses.
-func (c Client) fleetHash() uint32 {
+// FleetHash is the same for a named user at all addresses and on all nodes.
+func (c Client) FleetHash() uint32 {
 	if c.User != "" && !c.Anonymous {
 		c.Addr = netip.Addr{}
 	}

@@ -29,12 +29,14 @@ func (m *Meter) Admitted(addr netip.Addr, user string) {
 // hashes are the two ways in which a client can count, the same on all nodes.
 type hashes struct{ name, address uint32 }
 
-func hashesOf(c Client) hashes { return hashes{c.fleetHash(), Client{Addr: c.Addr}.hash()} }
+func hashesOf(c Client) hashes { return hashes{c.FleetHash(), Client{Addr: c.Addr}.hash()} }
 
 // identify returns the hash under which a failure counts a user. The caller holds m.mu.
 func (m *Meter) identify(k pushdapi.SeriesKey, c Client, h hashes) (hash uint32, isUser bool) {
 	addr := c.Addr.As16()
 	switch {
+	case slices.Contains(pushdapi.UnservedKinds(), k.Kind): // package service knows who is still affected
+		return 0, false
 	case !isBeforeLogin(k.Kind):
 		return h.name, c.User != ""
 	case c.User == "":

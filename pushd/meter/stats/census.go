@@ -4,6 +4,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/column"
 	"github.com/pushfleet/pushfleet/internal/decay"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -19,7 +20,6 @@ type Census struct {
 	matched int64
 	buckets pushdapi.Buckets
 	keys    []string
-	noNames Where // uses no field, so that describe looks up no names
 }
 
 // NewCensus begins a query. It takes over srcs, which are indexed by loop.
@@ -66,7 +66,7 @@ func (c *Census) passes(e *entry) bool {
 	s := &c.scanner
 	s.row = pushdapi.ConnRow{}
 	if s.q.Where == nil {
-		return s.describe(e, &s.row, &c.noNames)
+		return s.describe(e, &s.row, &s.noNames)
 	}
 	return s.describe(e, &s.row, s.q.Where) && s.q.Where.Match(&s.row)
 }
@@ -76,7 +76,7 @@ func (c *Census) Top(nowMs uint64) pushdapi.Top {
 	s := &c.scanner
 	top := s.Top(s.q, nowMs, s.srcs)
 	top.Matched = &c.matched
-	top.Buckets = c.buckets.Worst(top.By, s.q.N)
+	top.Buckets = c.buckets.Worst(column.BucketRank(top.By), s.q.N)
 	top.TookSeconds = time.Since(c.begin).Seconds()
 	return top
 }

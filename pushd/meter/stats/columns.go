@@ -16,7 +16,7 @@ import (
 // owning loop writes, through the Set methods; anyone reads with atomic loads.
 // Entries of one row need not be from one instant.
 //
-// 24 bytes per connection and 92 per window.
+// 24 bytes per connection and 108 per window.
 type Columns struct {
 	// Static after construction.
 	Loop int
@@ -34,11 +34,11 @@ type Columns struct {
 	Sockets     []atomic.Uint64 // see SetUnacked
 	lateSockets atomic.Int32    // entries of Sockets that are not zero
 
-	Win      []decay.Windows
-	Keys     []decay.Keys
-	Backlogs []decay.Backlog // valid while the queue is not empty
-	Owner    []uint32        // slot+1 of the window, 0 free
-	WinOf    []uint32        // the way back, by slot: window+1, 0 none
+	Win     []decay.Windows
+	Keys    []decay.Keys
+	Service []decay.Service
+	Owner   []uint32 // slot+1 of the window, 0 free
+	WinOf   []uint32 // the way back, by slot: window+1, 0 none
 }
 
 // Ident packs the parts of the Ident column.

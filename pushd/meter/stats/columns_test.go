@@ -21,7 +21,7 @@ func newTestColumns(loop, slots int) *testColumns {
 	c := &Columns{Loop: loop,
 		Ident: make([]uint32, slots), Queued: make([]uint32, slots), QBytes: make([]uint32, slots),
 		Drops: make([]uint32, slots), RTT: make([]uint32, slots),
-		Win: make([]decay.Windows, slots), Keys: make([]decay.Keys, slots), Backlogs: make([]decay.Backlog, slots), Owner: make([]uint32, slots), WinOf: make([]uint32, slots)}
+		Win: make([]decay.Windows, slots), Keys: make([]decay.Keys, slots), Service: make([]decay.Service, slots), Owner: make([]uint32, slots), WinOf: make([]uint32, slots)}
 	t := &testColumns{Columns: c, win: make([]uint32, slots)}
 	for i := slots - 1; i > 0; i-- {
 		t.free = append(t.free, uint32(i))

@@ -11,30 +11,6 @@ func Estimate(e decay.Estimate) pushdapi.Estimate {
 		Growth: e.Growth, CapSeconds: e.CapSeconds}
 }
 
-// AtLeast is an estimate of a wait when the client reads late by so many
-// seconds.
-func AtLeast(wait pushdapi.Estimate, late float64) pushdapi.Estimate {
-	if late < 1 || wait.State == "known" && wait.Seconds >= late {
-		return wait
-	}
-	if wait.State == "unsure" {
-		late = max(late, wait.Low)
-	}
-	raised := pushdapi.Estimate{State: "known", Seconds: late, Low: late}
-	if wait.High > 0 {
-		raised.High = max(wait.High, late)
-	}
-	return raised
-}
-
-func fromAPI(e pushdapi.Estimate) decay.Estimate {
-	d := decay.Estimate{Seconds: e.Seconds, Low: e.Low, High: e.High, Growth: e.Growth, CapSeconds: e.CapSeconds}
-	for d.State < decay.Unsure && d.State.String() != e.State {
-		d.State++
-	}
-	return d
-}
-
 // Windows puts three numbers in the form of the API.
 func Windows(v [3]float64) pushdapi.Windows {
 	return pushdapi.Windows{S1: v[0], S10: v[1], S100: v[2]}
@@ -49,13 +25,20 @@ func Rates(s *decay.Snapshot) pushdapi.ConnRate {
 // windowNames are the keys of WaitBy and DrainBy.
 var windowNames = [3]string{"1s", "10s", "100s"}
 
-// EstimatesBy returns wait and drain by window for queued messages under limit
-// (0: none).
-func EstimatesBy(s *decay.Snapshot, queued, limit float64) (wait, drain map[string]pushdapi.Estimate) {
-	wait, drain = map[string]pushdapi.Estimate{}, map[string]pushdapi.Estimate{}
-	for i, name := range windowNames {
-		wait[name] = Estimate(s.Wait(i, queued))
-		drain[name] = Estimate(s.Drain(i, queued, limit))
+// Describe fills in the rates, the wait and the measure of service of a connection. now is the ms clock.
+func (src *Source) Describe(slot, now uint32, d *pushdapi.Conn) {
+	w := decay.Windows{At: now}
+	if win := src.Cols.window(slot); win != 0 {
+		w = src.Cols.Win[win-1].Load()
 	}
-	return wait, drain
+	age := src.age(slot)
+	s := w.Snapshot(now, age, uint32(d.Queued))
+	d.Rates, d.Service = Rates(&s), src.Service(slot, &s, now, age)
+	d.WaitBy, d.DrainBy = map[string]pushdapi.Estimate{}, map[string]pushdapi.Estimate{}
+	for i, name := range windowNames {
+		d.WaitBy[name] = Measured(src.Wait(slot, i, now))
+		d.DrainBy[name] = Estimate(s.Drain(i, float64(d.Queued), src.limit(uint32(d.Queued), uint32(d.Bytes))))
+	}
+	d.In, d.Out, d.BytesOut, d.Peak, d.Lost = s.In[1], s.Out[1], s.Bytes[1], s.Peak[1], d.Service.Lost.S10
+	d.Wait, d.Drain = d.WaitBy["10s"], d.DrainBy["10s"]
 }

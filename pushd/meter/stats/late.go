@@ -77,10 +77,9 @@ func (src *Source) EachLate(f func(slot uint32)) {
 	}
 }
 
-// lateScore ranks a connection by the delay of the data that has left its queue.
-func (s *Scanner) lateScore(src, slot uint32) uint64 {
-	from := &s.srcs[src]
-	return floatScore(max(from.ReadsLate(slot, uint32(s.now)), from.Cols.Unacked(slot).Seconds()))
+// isLate reports whether EachLate includes a connection.
+func (src *Source) isLate(slot, now uint32) bool {
+	return src.ReadsLate(slot, now) > 0 || src.Cols.Unacked(slot) != Unacked{}
 }
 
 // scanLate counts and ranks the late connections whose queue is empty.
@@ -93,7 +92,7 @@ func (s *Scanner) scanLate(src uint32, c *Columns) {
 		e := entry{src: src, slot: slot, win: c.window(slot)}
 		switch s.q.By {
 		case ByWait:
-			e.score = s.lateScore(src, slot)
+			e.score = floatScore(s.srcs[src].Wait(slot, s.win, uint32(s.now)))
 		case ByBytes:
 			e.score = uint64(c.Unacked(slot).Bytes)
 		}

@@ -1,38 +1,31 @@
 package stats
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
 
+	"github.com/pushfleet/pushfleet/internal/column"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
-// By is the column that a query sorts by, largest first.
-type By uint8
+// By is the name of the column that a query sorts by, the largest first; see package column.
+type By string
 
-// The sort columns.
+// The columns that have a fast scan.
 const (
-	ByQueued By = iota // messages waiting
-	ByBytes            // bytes waiting
-	ByWait             // time the newest message will wait
-	ByDrain            // growing by soonest limit, then longest drain, then unsure by queued
-	ByIn               // messages offered per second
-	ByOut              // messages written per second
-	ByDrops            // messages dropped since it opened
-	ByRTT              // smoothed round-trip time
+	ByQueued By = "queued"
+	ByBytes  By = "bytes"
+	ByWait   By = "wait"
+	ByDrain  By = "drain"
+	ByIn     By = "in"
+	ByOut    By = "out"
+	ByDrops  By = "drops"
+	ByRTT    By = "rtt"
+	ByLost   By = "lost"
 )
-
-var byNames = []string{"queued", "bytes", "wait", "drain", "in", "out", "drops", "rtt"}
-
-// String returns the word used in the API.
-func (b By) String() string {
-	if int(b) < len(byNames) {
-		return byNames[b]
-	}
-	return "unknown"
-}
 
 // RowsMax bounds the rows of a query, RowsDefault is the number when none is
 // asked for.
@@ -43,7 +36,7 @@ const (
 
 // Query asks for the N worst connections.
 type Query struct {
-	By     By
+	By     By     // "" is ByQueued
 	Window int    // 1, 10 or 100 seconds; anything else is 10
 	N      int    // rows, 1…RowsMax; 0 is RowsDefault
 	Where  *Where // nil: all
@@ -57,12 +50,9 @@ type Query struct {
 // ParseQuery reads a query as it comes from the command line or URL; empty by
 // is wait, window 0 is 10 and n 0 is RowsDefault.
 func ParseQuery(by string, window, n int, where string) (q Query, err error) {
-	if by == "" {
-		by = "wait"
-	}
-	i := slices.Index(byNames, by)
-	if i < 0 {
-		return q, fmt.Errorf("cannot sort by %q; choose one of %s", by, strings.Join(byNames, ", "))
+	by = cmp.Or(by, column.Default)
+	if !slices.Contains(column.Sortable(), by) {
+		return q, fmt.Errorf("cannot sort by %q; choose one of %s", by, strings.Join(column.Sortable(), ", "))
 	}
 	switch window {
 	case 0:
@@ -77,7 +67,7 @@ func ParseQuery(by string, window, n int, where string) (q Query, err error) {
 	if n < 1 || n > RowsMax {
 		return q, fmt.Errorf("cannot show %d rows; choose 1 to %d", n, RowsMax)
 	}
-	q = Query{By: By(i), Window: window, N: n}
+	q = Query{By: By(by), Window: window, N: n}
 	if strings.TrimSpace(where) != "" {
 		q.Where, err = ParseWhere(where)
 	}
@@ -98,6 +88,8 @@ type Source struct {
 	// the rows of the answer, and with a filter for every candidate, on the
 	// querying goroutine. It may be nil.
 	Fill func(h push.Handle, row *pushdapi.ConnRow)
+	// Oldest returns the ms clock at which the first message in a queue was offered. It may be nil.
+	Oldest func(slot uint32) (at uint32, waits bool)
 	// Late are the connections whose clients read late, sorted by slot.
 	Late []Late
 

@@ -4,9 +4,6 @@ import (
 	"cmp"
 	"math"
 	"slices"
-
-	"github.com/pushfleet/pushfleet/internal/decay"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
 // entry is a candidate for the answer.
@@ -96,50 +93,3 @@ func (r *ranking) sorted() []entry {
 func floatScore(f float64) uint64 { return math.Float64bits(max(f, 0)) }
 
 func floatOf(score uint64) float64 { return math.Float64frombits(score) }
-
-// rowScore is the score of a row as it is shown, 0 when it has nothing to show.
-func rowScore(by By, row *pushdapi.ConnRow) uint64 {
-	switch by {
-	case ByBytes:
-		return uint64(row.WaitingBytes())
-	case ByWait:
-		return waitScore(fromAPI(row.Wait))
-	case ByDrain:
-		return drainScore(fromAPI(row.Drain), uint32(row.Queued))
-	case ByIn:
-		return floatScore(row.In)
-	case ByOut:
-		return floatScore(row.Out)
-	case ByDrops:
-		return row.Drops
-	case ByRTT:
-		return floatScore(row.RTTSeconds)
-	}
-	return uint64(row.Queued)
-}
-
-// waitScore orders waits by their length; an unsure one by the shortest that
-// the evidence allows.
-func waitScore(e decay.Estimate) uint64 {
-	switch e.State {
-	case decay.Known:
-		return floatScore(e.Seconds)
-	case decay.Unsure:
-		return max(floatScore(e.Low), 1)
-	}
-	return 0
-}
-
-// drainScore orders growing queues, the one that is full soonest first, before
-// known drains, longest first, before unsure ones, longest queue first.
-func drainScore(e decay.Estimate, queued uint32) uint64 {
-	switch e.State {
-	case decay.Growing:
-		return 3<<62 | (math.MaxUint64-math.Float64bits(e.CapSeconds))>>2
-	case decay.Known:
-		return 2<<62 | floatScore(e.Seconds)>>2
-	case decay.Unsure:
-		return 1<<62 | uint64(queued)
-	}
-	return 0
-}

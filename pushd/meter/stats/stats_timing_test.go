@@ -61,7 +61,7 @@ func BenchmarkTop1000OfMillion(b *testing.B) {
 	c := millionColumns(b, false)
 	srcs := []Source{{Cols: c.Columns}}
 	for _, by := range []By{ByQueued, ByWait, ByIn} {
-		b.Run(by.String(), func(b *testing.B) {
+		b.Run(string(by), func(b *testing.B) {
 			var s Scanner
 			for range b.N {
 				s.Top(Query{By: by, Window: 10, N: 1000}, 101_500, srcs)
@@ -91,7 +91,7 @@ func BenchmarkTop20OfMillionWhere(b *testing.B) {
 // too, to see whether queries slow it down.
 func BenchmarkTop20OfMillionUnderLoad(b *testing.B) {
 	for _, by := range []By{ByQueued, ByWait, ByIn} {
-		b.Run(by.String(), func(b *testing.B) {
+		b.Run(string(by), func(b *testing.B) {
 			c := millionColumns(b, false)
 			srcs := []Source{{Cols: c.Columns}}
 			stop, done := make(chan struct{}), make(chan uint64)

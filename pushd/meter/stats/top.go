@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/column"
 	"github.com/pushfleet/pushfleet/internal/decay"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -24,10 +25,12 @@ type Scanner struct {
 	now  uint64
 	srcs []Source
 
-	rank  ranking
-	row   pushdapi.ConnRow // candidate that a filter looks at
-	conns int64
-	with  int64
+	column  *column.Column // of q.By
+	noNames Where          // uses no field, so that describe looks up no names
+	rank    ranking
+	row     pushdapi.ConnRow // candidate that a filter looks at
+	conns   int64
+	with    int64
 }
 
 // Top scans all sources and describes the worst connections. It reads while the
@@ -41,19 +44,19 @@ func (s *Scanner) Top(q Query, nowMs uint64, srcs []Source) pushdapi.Top {
 	begin := time.Now()
 	s.scan(q, nowMs, srcs)
 	top := pushdapi.Top{
-		Node: s.q.Node, At: begin, By: s.q.By.String(), Window: int(decay.Tau(s.win)),
+		Node: s.q.Node, At: begin, By: string(s.q.By), Window: int(decay.Tau(s.win)),
 		Connections: s.conns, WithQueue: s.with, Scanned: s.conns,
 		Rows: make([]pushdapi.ConnRow, 0, len(s.rank.heap)),
 	}
 	for _, e := range s.rank.sorted() {
 		var row pushdapi.ConnRow
-		if s.describe(&e, &row, nil) && rowScore(q.By, &row) > 0 {
+		if s.describe(&e, &row, nil) && s.column.Rank(&row) > 0 {
 			top.Rows = append(top.Rows, row)
 		}
 	}
 	// What is shown was read after the scan and corrected for age.
 	slices.SortStableFunc(top.Rows, func(a, b pushdapi.ConnRow) int {
-		return cmp.Compare(rowScore(q.By, &b), rowScore(q.By, &a))
+		return cmp.Compare(s.column.Rank(&b), s.column.Rank(&a))
 	})
 	s.srcs = nil
 	top.TookSeconds = time.Since(begin).Seconds()
@@ -65,6 +68,10 @@ func (s *Scanner) scan(q Query, nowMs uint64, srcs []Source) {
 	if q.N <= 0 {
 		q.N = RowsDefault
 	}
+	q.By = cmp.Or(q.By, ByQueued)
+	if s.column == nil || s.column.Name != string(q.By) {
+		s.column = column.Find(string(q.By))
+	}
 	s.q, s.win, s.now, s.srcs = q, decay.Index(q.Window), nowMs, srcs
 	s.conns, s.with = 0, 0
 	s.rank.reset(min(q.N, RowsMax))
@@ -75,27 +82,44 @@ func (s *Scanner) scan(q Query, nowMs uint64, srcs []Source) {
 		switch q.By {
 		case ByIn, ByOut:
 			s.scanRates(uint32(i), cols)
-		case ByWait, ByDrain:
+		case ByWait:
+			s.scanWaits(uint32(i), cols, with > 0)
+		case ByLost:
+			s.scanLosses(uint32(i), cols)
+		case ByDrain:
 			if with > 0 {
-				s.scanEstimates(uint32(i), cols)
+				s.scanDrains(uint32(i), cols)
 			}
 		case ByBytes:
 			s.scanBytes(uint32(i), cols)
+		case ByQueued:
+			s.scanColumn(uint32(i), cols, cols.Queued)
+		case ByDrops:
+			s.scanColumn(uint32(i), cols, cols.Drops)
+		case ByRTT:
+			s.scanColumn(uint32(i), cols, cols.RTT)
 		default:
-			s.scanColumn(uint32(i), cols, cols.column(q.By))
+			s.scanRows(uint32(i), cols)
 		}
 		s.scanLate(uint32(i), cols)
 	}
 }
 
-func (c *Columns) column(by By) []uint32 {
-	switch by {
-	case ByDrops:
-		return c.Drops
-	case ByRTT:
-		return c.RTT
-	}
-	return c.Queued
+// scanRows ranks by any column. It describes every connection, so it is much slower than the other scans.
+func (s *Scanner) scanRows(src uint32, c *Columns) {
+	blocks(c.Used.Load(), func(from, to uint32) {
+		for slot := from; slot < to; slot++ {
+			e := entry{src: src, slot: slot, win: c.window(slot), ident: atomic.LoadUint32(&c.Ident[slot])}
+			s.row = pushdapi.ConnRow{}
+			if !live(e.ident) || !s.describe(&e, &s.row, &s.noNames) {
+				continue
+			}
+			e.score = floatScore(s.column.Rank(&s.row))
+			if e.score > s.rank.threshold() {
+				s.offer(e)
+			}
+		}
+	})
 }
 
 // blocks calls f with each block of n entries and lets others run in between.
@@ -184,42 +208,34 @@ func above(part []uint32, floor uint32) (at, v uint32) {
 
 func (s *Scanner) floor32() uint32 { return uint32(min(s.rank.threshold(), math.MaxUint32)) }
 
-// scanEstimates ranks the slots with a queue by wait or drain.
-func (s *Scanner) scanEstimates(src uint32, c *Columns) {
+// eachQueued calls f for each connection that has a queue.
+func eachQueued(c *Columns, f func(slot, queued uint32)) {
 	blocks(c.Used.Load(), func(from, to uint32) {
 		for ; from < to; from++ {
-			skip, v := above(c.Queued[from:to], 0)
+			skip, queued := above(c.Queued[from:to], 0)
 			if from += skip; from == to {
 				return
 			}
-			e := entry{src: src, slot: from, win: c.window(from)}
-			if e.win == 0 {
-				continue
-			}
-			limit := s.srcs[src].limit(v, atomic.LoadUint32(&c.QBytes[from]))
-			if e.score = s.estimateScore(c, &e, v, limit); e.score > s.rank.threshold() {
-				s.offer(e)
-			}
+			f(from, queued)
 		}
 	})
 }
 
-func (s *Scanner) estimateScore(c *Columns, e *entry, queued uint32, limit float64) uint64 {
-	w := c.Win[e.win-1].Load()
-	snap := w.Snapshot(uint32(s.now), s.srcs[e.src].age(e.slot), queued)
-	if s.q.By == ByWait {
-		return max(waitScore(s.wait(e, &w, &snap, queued)), s.lateScore(e.src, e.slot))
-	}
-	return drainScore(snap.Drain(s.win, float64(queued), limit), queued)
-}
-
-// wait estimates the wait in a queue from a copy of its windows, and their snapshot.
-func (s *Scanner) wait(e *entry, w *decay.Windows, snap *decay.Snapshot, queued uint32) decay.Estimate {
-	recent := snap.Wait(s.win, float64(queued))
-	if e.win == 0 {
-		return recent
-	}
-	return s.srcs[e.src].Cols.Backlogs[e.win-1].Wait(w, uint32(s.now), float64(queued), recent)
+// scanDrains ranks the connections that have a queue by the time until it is empty or full.
+func (s *Scanner) scanDrains(src uint32, c *Columns) {
+	eachQueued(c, func(slot, queued uint32) {
+		e := entry{src: src, slot: slot, win: c.window(slot)}
+		if e.win == 0 {
+			return
+		}
+		w := c.Win[e.win-1].Load()
+		snap := w.Snapshot(uint32(s.now), s.srcs[src].age(slot), queued)
+		limit := s.srcs[src].limit(queued, atomic.LoadUint32(&c.QBytes[slot]))
+		e.score = floatScore(column.EstimateRank(Estimate(snap.Drain(s.win, float64(queued), limit)), int64(queued)))
+		if e.score > s.rank.threshold() {
+			s.offer(e)
+		}
+	})
 }
 
 func (src *Source) limit(queued, bytes uint32) float64 {
@@ -296,11 +312,13 @@ func (s *Scanner) describe(e *entry, row *pushdapi.ConnRow, only *Where) bool {
 	}
 	snap := w.Snapshot(uint32(s.now), age, queued)
 	row.In, row.Out, row.BytesOut, row.Peak = snap.In[s.win], snap.Out[s.win], snap.Bytes[s.win], snap.Peak[s.win]
-	row.Wait = Estimate(s.wait(e, &w, &snap, queued))
+	row.Wait = Measured(src.Wait(e.slot, s.win, uint32(s.now)))
+	if e.win != 0 {
+		row.Lost = c.Service[e.win-1].LostRate(&w, s.win, uint32(s.now)) / decay.Fill(s.win, age)
+	}
 	unacked := c.Unacked(e.slot)
 	row.UnackedBytes, row.UnackedSeconds = int64(unacked.Bytes), unacked.Seconds()
 	row.LateSeconds = src.ReadsLate(e.slot, uint32(s.now))
-	row.Wait = AtLeast(row.Wait, max(row.LateSeconds, row.UnackedSeconds))
 	limit := src.limit(queued, uint32(row.Bytes))
 	row.Drain = Estimate(snap.Drain(s.win, float64(queued), limit))
 	return atomic.LoadUint32(&c.Ident[e.slot])>>16 == e.ident>>16

@@ -8,12 +8,23 @@ import (
 	"sync/atomic"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/column"
 	"github.com/pushfleet/pushfleet/internal/decay"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
-var allBy = []By{ByQueued, ByBytes, ByWait, ByDrain, ByIn, ByOut, ByDrops, ByRTT}
+var allBy = []By{ByQueued, ByBytes, ByWait, ByDrain, ByIn, ByOut, ByDrops, ByRTT, ByLost, "peak"}
+
+func rowScore(by By, row *pushdapi.ConnRow) uint64 { return floatScore(rankOf[by](row)) }
+
+var rankOf = func() map[By]func(*pushdapi.ConnRow) float64 {
+	all := map[By]func(*pushdapi.ConnRow) float64{}
+	for _, c := range column.All() {
+		all[By(c.Name)] = c.Rank
+	}
+	return all
+}()
 
 // bruteForce describes every connection and sorts.
 func bruteForce(q Query, nowMs uint64, srcs []Source) (scores []uint64) {
@@ -33,10 +44,10 @@ func bruteForce(q Query, nowMs uint64, srcs []Source) (scores []uint64) {
 			var row pushdapi.ConnRow
 			s.describe(&entry{src: uint32(i), slot: uint32(slot), win: winOf[uint32(slot)], ident: ident}, &row, nil)
 			score := rowScore(q.By, &row)
-			if (q.By == ByWait || q.By == ByDrain) && winOf[uint32(slot)] == 0 {
+			if q.By == ByDrain && winOf[uint32(slot)] == 0 {
 				score = 0
 			}
-			if (q.By == ByIn || q.By == ByOut) && floatOf(score) <= fadedShare/decay.Tau(s.win) {
+			if (q.By == ByIn || q.By == ByOut || q.By == ByLost) && floatOf(score) <= fadedShare/decay.Tau(s.win) {
 				score = 0
 			}
 			if score > 0 && (q.Where == nil || q.Where.Match(&row)) {
@@ -60,6 +71,14 @@ func TestTopAgreesWithBruteForce(t *testing.T) {
 		{Cols: randomColumns(rng, 0, 5000, now).Columns, QueueMax: 64, Fill: fillUser},
 		{Cols: newTestColumns(1, 10).Columns},
 		{Cols: randomColumns(rng, 2, 1500, now).Columns, QueueMax: 10, Fill: fillUser},
+	}
+	for _, src := range srcs {
+		for win := range src.Cols.WinUsed.Load() {
+			if rng.IntN(4) == 0 {
+				age, lost := 3*rng.Float32(), 100*rng.Float32()
+				src.Cols.Service[win] = decay.Service{Age: [3]float32{age, 2 * age, age / 2}, Lost: [3]float32{lost, lost, lost}}
+			}
+		}
 	}
 	for _, by := range allBy {
 		for _, window := range []int{1, 10, 100} {

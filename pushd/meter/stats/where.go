@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"math"
 	"strings"
 	"sync"
 
@@ -13,6 +12,7 @@ import (
 	"github.com/expr-lang/expr/parser"
 	"github.com/expr-lang/expr/vm"
 
+	"github.com/pushfleet/pushfleet/internal/column"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
@@ -21,48 +21,43 @@ import (
 // calculate and match, no loops, no functions, no ranges.
 const WhereLenMax = 512
 
-// WhereFields names what a filter may use: times in seconds, sizes in bytes,
-// rates per second in the window of the query. drain is infinite for a queue
-// that grows; a time that is unsure compares as false with everything.
-const WhereFields = "conn, user, proto, age, queued, bytes, in, out, wait, drain, drops, rtt, peak"
-
 // Where is a compiled filter. Safe for concurrent use.
 type Where struct {
 	text    string
 	program *vm.Program
 	fields  map[string]bool // that it looks at
+	columns []column.Column // of those fields
 	mu      sync.Mutex
 	vm      vm.VM
-	env     whereEnv
+	env     map[string]any
 }
 
-// whereEnv holds the fields. "in" is an operator of the language, so the
-// rewriting of numbers also renames the field.
-type whereEnv struct {
-	Conn   string  `expr:"conn"`
-	User   string  `expr:"user"`
-	Proto  string  `expr:"proto"`
-	Age    float64 `expr:"age"`
-	Queued float64 `expr:"queued"`
-	Bytes  float64 `expr:"bytes"`
-	In     float64 `expr:"in_rate"`
-	Out    float64 `expr:"out"`
-	Wait   float64 `expr:"wait"`
-	Drain  float64 `expr:"drain"`
-	Drops  float64 `expr:"drops"`
-	RTT    float64 `expr:"rtt"`
-	Peak   float64 `expr:"peak"`
+// identifier returns the name of a column in an expression. "in" is an operator of the language, so the rewriting of
+// numbers also renames that field.
+func identifier(c *column.Column) string {
+	if c.Name == "in" {
+		return "in_rate"
+	}
+	return c.Name
+}
+
+func valueOf(c *column.Column, row *pushdapi.ConnRow) any {
+	if c.Text != nil {
+		return c.Text(row)
+	}
+	return c.Number(row)
 }
 
 // ParseWhere compiles a filter such as
 //
 //	queued > 100 and (wait > 5s or drops > 0) and user startsWith "u-"
 //
-// A number may have a unit, which must fit the field that it is compared with.
+// The fields are the columns of package column, with times in seconds, sizes in bytes, and rates per second in the
+// window of the query. A number may have a unit, which must fit the field that it is compared with.
 // An error says what is wrong and which fields there are.
 func ParseWhere(text string) (*Where, error) {
 	refuse := func(err error) (*Where, error) {
-		return nil, fmt.Errorf("where %q: %w; fields are %s, for example: queued > 100 and wait > 5s", shorten(text), err, WhereFields)
+		return nil, fmt.Errorf("where %q: %w; fields are %s, for example: queued > 100 and wait > 5s", shorten(text), err, strings.Join(column.Fields(), ", "))
 	}
 	if len(text) > WhereLenMax {
 		return refuse(fmt.Errorf("longer than %d bytes", WhereLenMax))
@@ -80,11 +75,19 @@ func ParseWhere(text string) (*Where, error) {
 	if check.err != nil {
 		return refuse(check.err)
 	}
-	program, err := expr.Compile(plain, expr.Env(&whereEnv{}), expr.AsBool(), expr.DisableAllBuiltins())
+	w := &Where{text: text, fields: check.fields, env: map[string]any{}}
+	for _, name := range column.Fields() {
+		c := column.Find(name)
+		w.env[identifier(c)] = valueOf(c, &pushdapi.ConnRow{})
+		if check.fields[identifier(c)] {
+			w.columns = append(w.columns, *c)
+		}
+	}
+	w.program, err = expr.Compile(plain, expr.Env(w.env), expr.AsBool(), expr.DisableAllBuiltins())
 	if err != nil {
 		return refuse(firstLine(err))
 	}
-	return &Where{text: text, program: program, fields: check.fields}, nil
+	return w, nil
 }
 
 // String returns the filter as it was written.
@@ -98,26 +101,12 @@ func (w *Where) uses(field string) bool { return w == nil || w.fields[field] }
 func (w *Where) Match(row *pushdapi.ConnRow) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.env = whereEnv{
-		Conn: row.Conn, User: row.User, Proto: row.Proto, Age: row.AgeSeconds,
-		Queued: float64(row.Queued), Bytes: float64(row.WaitingBytes()), In: row.In, Out: row.Out,
-		Wait: seconds(row.Wait), Drain: seconds(row.Drain),
-		Drops: float64(row.Drops), RTT: row.RTTSeconds, Peak: row.Peak,
+	for i := range w.columns {
+		w.env[identifier(&w.columns[i])] = valueOf(&w.columns[i], row)
 	}
-	got, err := w.vm.Run(w.program, &w.env)
+	got, err := w.vm.Run(w.program, w.env)
 	pass, ok := got.(bool)
 	return err == nil && ok && pass
-}
-
-// seconds is an estimate as one number to compare with.
-func seconds(e pushdapi.Estimate) float64 {
-	switch e.State {
-	case "growing":
-		return math.Inf(1)
-	case "unsure":
-		return math.NaN()
-	}
-	return e.Seconds
 }
 
 // checker walks an expression, refuses what could take long or much memory, and

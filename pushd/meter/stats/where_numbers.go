@@ -10,6 +10,7 @@ import (
 
 	"github.com/expr-lang/expr/ast"
 
+	"github.com/pushfleet/pushfleet/internal/column"
 	"github.com/pushfleet/pushfleet/internal/quantity"
 )
 
@@ -138,15 +139,8 @@ func termsOf(n ast.Node) (terms []ast.Node) {
 }
 
 func fieldDimension(field string) quantity.Dimension {
-	switch field {
-	case "age", "wait", "drain", "rtt":
-		return quantity.Time
-	case "bytes":
-		return quantity.Size
-	case "in_rate", "out":
-		return quantity.Rate
-	case "queued", "drops", "peak":
-		return quantity.Count
+	if c := column.Find(strings.TrimSuffix(field, "_rate")); c != nil && c.Number != nil {
+		return c.Dimension
 	}
 	return quantity.Any // The compiler refuses a number for the other fields.
 }

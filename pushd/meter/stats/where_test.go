@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/column"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
@@ -58,7 +59,7 @@ func TestWhereRefuses(t *testing.T) {
 			t.Errorf("ParseWhere(%q) took it", text)
 			return
 		}
-		if !strings.Contains(err.Error(), say) || !strings.Contains(err.Error(), WhereFields) {
+		if !strings.Contains(err.Error(), say) || !strings.Contains(err.Error(), strings.Join(column.Fields(), ", ")) {
 			t.Errorf("ParseWhere(%q): %q, want it to say %q and name the fields", text, err, say)
 		}
 	}
@@ -103,13 +104,13 @@ func TestParseQuery(t *testing.T) {
 	if q := f("drain", 100, 1000, "queued > 1", ""); q.By != ByDrain || q.Where.String() != "queued > 1" {
 		t.Errorf("all given: %+v", q)
 	}
-	f("cpu", 0, 0, "", "queued, bytes, wait")
+	f("cpu", 0, 0, "", "wait, queued, bytes")
 	f("in", 5, 0, "", "1, 10 or 100")
 	f("in", 1, 1001, "", "1000")
 	f("in", 1, -1, "", "1000")
 	f("in", 1, 5, "x > 1", "fields are")
 	for _, by := range allBy {
-		if q := f(by.String(), 1, 1, "", ""); q.By != by {
+		if q := f(string(by), 1, 1, "", ""); q.By != by {
 			t.Errorf("%s parses as %s", by, q.By)
 		}
 	}

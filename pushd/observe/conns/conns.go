@@ -50,11 +50,9 @@ func (c *Conns) on(ctx context.Context, h push.Handle, f func(*session.Table)) e
 // Top returns the worst connections.
 func (c *Conns) Top(ctx context.Context, q stats.Query) (pushdapi.Top, error) {
 	q.Node = c.Node
-	knobs := &c.Loops.Shared.QueueKnobs
 	var srcs []stats.Source
 	for _, l := range c.Loops.All {
-		srcs = append(srcs, stats.Source{Cols: l.Table.Columns(), QueueMax: knobs.MessagesMax.Get(), QueueBytes: knobs.BytesMax.Get(),
-			Age: l.Table.Age, Fill: l.Table.Fill, Late: l.Table.Late()})
+		srcs = append(srcs, l.Table.Source())
 	}
 	if !q.Select.All() || q.GroupBy != "" {
 		return c.census(ctx, q, srcs)

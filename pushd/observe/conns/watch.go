@@ -142,6 +142,7 @@ func (w *watcher) glance(ctx context.Context) (time.Time, error) {
 func (w *watcher) note(g *session.Glance, at time.Time) {
 	w.noteTransit(g.Transit)
 	w.w.Looks++
+	w.w.WaitSeconds = max(w.w.WaitSeconds, g.Wait)
 	q := &w.w.Queue
 	q.Max, q.OldestSeconds = max(q.Max, g.Queued), max(q.OldestSeconds, g.Oldest)
 	if g.Queued > 0 {

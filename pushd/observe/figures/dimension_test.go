@@ -27,7 +27,8 @@ func TestGuardsKnowTheDimensionOfEveryMetric(t *testing.T) {
 				want = quantity.Rate
 			case strings.HasSuffix(f.Metric, "_bytes"):
 				want = quantity.Size
-			case strings.Contains(name, ".failing.") || strings.Contains(" cpu.10s gc gc.10s standstill.10s ", " "+name+" "):
+			case strings.Contains(name, ".failing.") || strings.Contains(" cpu.10s gc gc.10s standstill.10s unserved ", " "+name+" "),
+				strings.HasPrefix(name, "untimely."), strings.HasPrefix(name, "lost."):
 				want = quantity.Percent
 			}
 			checked++

@@ -30,9 +30,10 @@ type Loops struct {
 	Publisher *broker.Broker
 
 	// Owned by who gathers.
-	shaken counterRate // TLS handshakes
-	guards guardRates
-	spare  sync.Pool // *instrument.Snapshot, 40 KB each
+	shaken  counterRate // TLS handshakes
+	guards  guardRates
+	service serviceMeter
+	spare   sync.Pool // *instrument.Snapshot, 40 KB each
 }
 
 // ask asks all loops at once; nil stands for one that is silent, which may still
@@ -56,13 +57,14 @@ func (l *Loops) ask(ctx context.Context) (all []*instrument.Snapshot, ended bool
 	return all, errors.Is(errors.Join(errs...), reactor.ErrEnded)
 }
 
-// Gather fills in what loops know. One goroutine at a time may call it.
+// Gather fills in what loops know, and completes s.Failures. One goroutine at a time may call it.
 func (l *Loops) Gather(ctx context.Context, s *Sample) {
 	now := reactor.MS(l.Shared.Clock.Now())
 	var (
 		t             stats.Totals
 		recent, local hist.Log
 		level         decay.Sum
+		served        serviceSum
 	)
 	all, ended := l.ask(ctx)
 	s.ended = ended
@@ -72,6 +74,7 @@ func (l *Loops) Gather(ctx context.Context, s *Sample) {
 			continue
 		}
 		t.Add(&a.Totals)
+		served.addLoop(a.Service, a.Unserved)
 		recent.Merge(&a.Recent)
 		local.Merge(&a.RecentLocal)
 		s.Delays.Merge(&a.Latency)
@@ -92,7 +95,10 @@ func (l *Loops) Gather(ctx context.Context, s *Sample) {
 	}
 	s.Queued.Level = stats.Windows(level.Level)
 	s.Latency, s.LocalLatency = Quantiles(&recent), new(Quantiles(&local))
-	l.total(s, &t)
+	published := l.Publisher.Snapshot()
+	l.service.addBrokerDrops(&served, published.Dropped)
+	l.service.fill(s, &served, l.Shared, now)
+	l.total(s, &t, &published)
 	l.tls(s, now)
 	l.guards.update(s, now)
 	l.backlog(s)
@@ -122,8 +128,7 @@ func addRates(s *pushdapi.Stats, r *instrument.Rates, now uint32) {
 	add(&s.Closed, &r.Closed)
 }
 
-func (l *Loops) total(s *Sample, t *stats.Totals) {
-	c := l.Publisher.Snapshot()
+func (l *Loops) total(s *Sample, t *stats.Totals, c *broker.Counts) {
 	for r, v := range c.Dropped {
 		t.Dropped[r] += v
 	}

@@ -50,6 +50,7 @@ func (t *Taker) Write(p *prom.Page, s *Sample) {
 	p.Histogram("pushd_tls_wait_seconds", "Time that clients waited before their TLS handshake started.", &s.Handshakes.Waits, hist.LatencyBounds())
 	loops(p, &s.Stats)
 	applications(p, s.Apps)
+	applicationService(p, s.Apps)
 	applicationOutcomes(p, s.Outcomes)
 	incidents(p, s.Impact)
 	p.Go(s.Go)

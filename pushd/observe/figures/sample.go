@@ -35,6 +35,8 @@ type Sample struct {
 	TLSOwn        int64        // connections with tls.own_records
 	TLSOwnFailed  uint64       // and those since the start that should have had them
 
+	AppService map[string]*pushdapi.Service // by application
+
 	tlsRejected, authRejected pushdapi.Windows // see rejections
 	guardDrops                pushdapi.Windows // see GuardFigures
 

@@ -3,6 +3,7 @@ package journal
 import (
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/timeline"
 )
@@ -34,4 +35,19 @@ func countCrashes(events []timeline.Event) (crashes int, withOOMKill int64) {
 		crashes, before = crashes+1, kills
 	}
 	return crashes, withOOMKill
+}
+
+// crashInterval returns the longest time between two successive starts after a crash.
+func crashInterval(events []timeline.Event) (longest time.Duration) {
+	var last time.Time
+	for _, e := range events {
+		if !strings.HasPrefix(e.Detail, detailCrashed) {
+			continue
+		}
+		if !last.IsZero() {
+			longest = max(longest, e.At.Sub(last))
+		}
+		last = e.At
+	}
+	return longest
 }

@@ -64,9 +64,11 @@ func (j *Journal) Open(dir string, upgraded bool, clients int64) {
 // Stopped records a clean stop. Without it, the next start reports a crash.
 func (j *Journal) Stopped() { j.Note(timeline.Event{Kind: timeline.KindNode, Text: textStopped}) }
 
-// Crashes counts the recent starts after a crash, and those among them that followed an OOM kill.
-func (j *Journal) Crashes() (crashes int, withOOMKill int64) {
-	return countCrashes(j.Timeline.History(health.CrashWindow).Events)
+// AddCrashes adds the recent starts after a crash to a sample.
+func (j *Journal) AddCrashes(s *pushdapi.Stats) {
+	events := j.Timeline.History(health.CrashWindow).Events
+	s.Crashes, s.OOMKills = countCrashes(events)
+	s.CrashInterval = crashInterval(events)
 }
 
 // Observe turns the differences from the previous sample into events.

@@ -55,7 +55,7 @@ const (
 // reaches the channel's handlers in pusher-js and Echo.
 func (c client) subscribe(a arguments) error {
 	err := c.join(a)
-	c.CountSubscribe(refusalOf(err), err)
+	c.CountSubscribe(c.app.Qualify(string(a.Channel)), refusalOf(err), err)
 	if err != nil && len(a.Channel) <= len(userPrefix)+NameMax {
 		kind, status := "SubscriptionError", http.StatusBadRequest
 		if codeOf(err) == codeUnauthorized {

@@ -196,13 +196,13 @@ type guest struct {
 	t               *testing.T
 }
 
-func (guest) ID() protocol.ConnID          { return protocol.ConnID{} }
-func (guest) CountCommand(string, error)   {}
-func (guest) CountSubscribe(string, error) {}
-func (guest) App() string                  { return "shop" }
-func (guest) User() (string, []byte)       { return "", nil }
-func (guest) Member(string) (string, bool) { return "", false }
-func (g guest) Send(text []byte)           { checkTypes(g.t, text) }
+func (guest) ID() protocol.ConnID                  { return protocol.ConnID{} }
+func (guest) CountCommand(string, error)           {}
+func (guest) CountSubscribe(string, string, error) {}
+func (guest) App() string                          { return "shop" }
+func (guest) User() (string, []byte)               { return "", nil }
+func (guest) Member(string) (string, bool)         { return "", false }
+func (g guest) Send(text []byte)                   { checkTypes(g.t, text) }
 
 func (g guest) Execute(cmd protocol.Command) *protocol.CommandError {
 	channel, own := strings.CutPrefix(cmd.Group, "shop:")

@@ -59,6 +59,9 @@ const (
 	flagDirty                          // the slot is in Records.dirty
 	flagPeer6                          // peer refers to an IPv6 address
 	flagExpires                        // expires is valid
+	flagUnserved                       // the slot is in Records.unserved
+	flagPaced                          // its messages have waited for broadcast.rate_max since it became unserved
+	flagCounted                        // the connection is in the census of users
 )
 
 // Conn is the state of a connection that all parts need. It has 76 bytes and no pointers. Only its loop writes it.

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/meter/service"
 )
 
 // handedFlags are the flags that an upgrade keeps.
@@ -48,6 +49,9 @@ func (r *Records) HandOver(slot uint32, d *handover.Conn) {
 	}
 	if c.Why != push.CloseNone {
 		d.Why = c.Why.String()
+	}
+	for _, refusal := range r.unserved.Refusals(slot) {
+		d.Refusals = append(d.Refusals, handover.Refusal(refusal))
 	}
 	client := r.Client(slot)
 	d.Client, d.Network = client.Name, uint8(client.Network)
@@ -97,6 +101,15 @@ func (r *Records) TakeOver(d *handover.Conn, fd int) error {
 	r.counts.Open.Add(1)
 	r.SetState(slot, state)
 	return nil
+}
+
+// TakeOverService puts a restored connection, which has its users and its application, into the measure of service.
+func (r *Records) TakeOverService(d *handover.Conn) {
+	c := &r.conns[d.Slot]
+	r.CountUser(d.Slot, c)
+	for _, refusal := range d.Refusals {
+		r.Refused(d.Slot, c, service.Refusal(refusal))
+	}
 }
 
 // DropCopy frees the queue and the other resources of an outdated copy. TakeOver or Reset must follow.

@@ -70,6 +70,7 @@ func (r *Records) Reuse(slot uint32) error {
 	c := &r.conns[slot]
 	r.SetProto(c, push.ProtoNone)
 	c.Clear(FlagAnswer | FlagResume | FlagFresh | FlagGuest | FlagTraced | FlagCheckUser | FlagNoTries | FlagMissed | flagExpires)
+	r.endService(slot, c)
 	r.leaveApp(c)
 	r.Queues.Reset(&c.Queue, slot)
 	r.Cols.SetUnacked(slot, stats.Unacked{})
@@ -102,6 +103,7 @@ func (r *Records) detach(slot uint32, c *Conn) {
 	r.SetProfile(slot, nil)
 	r.SetClient(slot, Client{})
 	r.freePeer(slot, c)
+	r.endService(slot, c)
 	r.leaveApp(c)
 	if c.Is(FlagListenerCheck) {
 		delete(r.checks, slot)

@@ -30,6 +30,7 @@ func (r *Records) CountOutcome(slot uint32, c *Conn, request, refusal, detail st
 // CountConnect counts a successful connect.
 func (r *Records) CountConnect(slot uint32, c *Conn) {
 	r.CountOutcome(slot, c, pushdapi.RequestConnect, "", "")
+	r.CountUser(slot, c)
 	if c.Protocol().Polled { // it connects for each message, and may have waited on an open socket
 		return
 	}
@@ -72,13 +73,6 @@ func (r *Records) CountResult(slot uint32, c *Conn, request, code string, err er
 // CountJoinFailure counts a group that a token or a back end has assigned, and that the connection cannot join.
 func (r *Records) CountJoinFailure(slot uint32, c *Conn, err error) {
 	r.outcomes.Failed(pushdapi.RequestSubscribe, r.AppName(c), "group", r.outcomeClient(slot, c, err.Error()))
-}
-
-// CountGap counts a client that has certainly missed messages and cannot get them. source says what lacks them.
-func (r *Records) CountGap(slot uint32, c *Conn, source string) {
-	if !c.Is(FlagCheckUser) {
-		r.outcomes.Failed(pushdapi.RequestResume, r.AppName(c), source, r.outcomeClient(slot, c, ""))
-	}
 }
 
 func (r *Records) countHandshake(slot uint32, reason string) {

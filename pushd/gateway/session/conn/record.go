@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"sync/atomic"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -15,6 +16,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/meter/outcome"
+	"github.com/pushfleet/pushfleet/pushd/meter/service"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 )
 
@@ -29,9 +31,14 @@ type Records struct {
 
 	NowMS  uint32       // the loop's clock; see UpdateClock
 	Totals stats.Totals // each part adds to its own counters
+	Ledger service.Ledger
+
+	// Behind returns by how much a client reads late, or 0. It must be set before the loop runs.
+	Behind func(slot uint32) time.Duration
 
 	checks   map[uint32]string // the test messages of open listener checks, by slot
-	hurt     [hurtKinds]hurtSlots
+	unserved *service.Unserved
+	census   *service.Census
 	node     *Core
 	counts   *Counts
 	outcomes *outcome.Meter
@@ -67,6 +74,7 @@ const connSpace = 512
 // New reserves address space for the connections of a loop. decrypted and failed are Plain and End of tlsconn.Config.
 func New(node *Shared, loop *reactor.Loop, capacity int, decrypted func(uint32, []byte) bool, failed func(uint32, push.CloseReason, string)) (*Records, error) {
 	r := &Records{node: &node.Core, counts: &node.Counts, outcomes: &node.Meters.Outcomes, Loop: loop, scratch: make([]byte, 0, 4<<10)}
+	r.unserved, r.census = service.NewUnserved(&node.Router.Wanted), &node.Meters.Census
 	n := int64(capacity) + 1 // slot 0 means no connection
 	err := r.mapColumns(n)
 	if err != nil {
@@ -145,7 +153,7 @@ func (r *Records) mapColumns(n int64) error {
 	r.Cols = &stats.Columns{Loop: r.Loop.Index, Node: r.node.Node,
 		Ident: column(), Queued: column(), QBytes: column(), Drops: column(), RTT: column(), Owner: column(), WinOf: column(),
 		Sockets: slab.Take[atomic.Uint64](m, n), Win: slab.Take[decay.Windows](m, n), Keys: slab.Take[decay.Keys](m, n),
-		Backlogs: slab.Take[decay.Backlog](m, n)}
+		Service: slab.Take[decay.Service](m, n)}
 	return nil
 }
 

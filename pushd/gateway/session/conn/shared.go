@@ -19,6 +19,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
 	"github.com/pushfleet/pushfleet/pushd/meter/history"
 	"github.com/pushfleet/pushfleet/pushd/meter/outcome"
+	"github.com/pushfleet/pushfleet/pushd/meter/service"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 	"github.com/pushfleet/pushfleet/pushd/meter/trace"
 	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
@@ -103,6 +104,7 @@ type Meters struct {
 	Closed         *stats.Closed
 	Tracer         *trace.Tracer
 	Outcomes       outcome.Meter
+	Census         service.Census
 	History        *history.Log   // nil if none is kept
 	Traffic        *traffic.Meter // nil if closed connections are not ranked
 	Tap            *tap.Tap       // nil if nothing is mirrored

@@ -30,6 +30,8 @@ type fanOut struct {
 	group   uint32
 	cursor  uint32
 	queued  uint32 // connections that have it so far
+	overdue bool   // CountOverdue has visited it
+	counted uint32 // receivers to which it is owed already; see CountOverdue
 	all     bool
 	begun   bool                 // it has had its first slice
 	polls   map[push.Handle]bool // that have it
@@ -233,7 +235,12 @@ func (d *Delivery) step(f *fanOut, slice int) (served int, done bool) {
 			return
 		}
 		d.node.Messages.Retain(f.msg, 1)
-		became[d.out.Offer(slot, c, f.msg, pos)]++
+		outcome := d.out.Offer(slot, c, f.msg, pos)
+		became[outcome]++
+		if f.counted > 0 && outcome != output.LeftOut {
+			f.counted--
+			d.conns.Ledger.Of(c.Queue.App).Waive()
+		}
 	}
 	if f.all {
 		done = d.stepAll(f, slice, give, &served)

@@ -3,6 +3,7 @@ package handshake
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
@@ -10,6 +11,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+	"github.com/pushfleet/pushfleet/pushd/meter/outcome"
 )
 
 // loginState is the progress of a login. A login passes through the states in this order, and skips the waits that
@@ -18,7 +20,7 @@ type loginState uint8
 
 const (
 	awaitingRequest loginState = iota // until the request is complete, or handshake.timeout
-	awaitingKeys                      // until the keys for the token are loaded, or handshake.timeout
+	awaitingKeys                      // until the keys for the token are loaded, or keysWaitMax or handshake.timeout
 	awaitingOpen                      // until a new process has opened the store, or conn.Store.OpenWait
 	awaitingStore                     // until Inbox.Prepare has looked up the users' follows
 	storeReady                        // the next step admits the client
@@ -28,13 +30,17 @@ const (
 // retryInterval is the time between the steps of a waiting login.
 const retryInterval = 200 * time.Millisecond
 
+// keysWaitMax is shorter than the connect timeouts of common clients, so that they get the refusal.
+const keysWaitMax = 5 * time.Second
+
 // waitingLogin is a login whose request is complete, but cannot be answered yet.
 //
 //handover:checked
 type waitingLogin struct {
-	state loginState    `handover:"rebuilt"`
-	since uint32        `handover:"via Asked"` // ms clock at which the wait began; never 0
-	id    auth.Identity `handover:"rebuilt"`   // from awaitingOpen on
+	state  loginState     `handover:"rebuilt"`
+	since  uint32         `handover:"via Asked"` // ms clock at which the wait began; never 0
+	id     auth.Identity  `handover:"rebuilt"`   // from awaitingOpen on
+	client outcome.Client `handover:"rebuilt"`   // as the request claims
 }
 
 func (h *Handshakes) stateOf(slot uint32, c *conn.Conn) loginState {
@@ -48,9 +54,10 @@ func (h *Handshakes) stateOf(slot uint32, c *conn.Conn) loginState {
 }
 
 // wait puts a login into a waiting state, unless the login is in that state already.
-func (h *Handshakes) wait(slot uint32, state loginState, id auth.Identity) loginState {
+func (h *Handshakes) wait(slot uint32, r *wire.Request, state loginState, id auth.Identity) loginState {
 	if w := h.waiting[slot]; w == nil || w.state != state {
-		h.waiting[slot] = &waitingLogin{state, max(1, h.conns.NowMS), id}
+		h.waiting[slot] = &waitingLogin{state: state, since: max(1, h.conns.NowMS), id: id, client: h.claimedClient(slot, r)}
+		h.waiting[slot].client.User = strings.Clone(h.waiting[slot].client.User)
 		h.conns.Touched(slot)
 		h.conns.Due(slot, conn.DueKeys, retryInterval)
 	}
@@ -146,8 +153,8 @@ func (h *Handshakes) authenticate(slot uint32, r *wire.Request) loginState {
 	}
 	id, bad, why := h.identify(slot, r, waited)
 	switch {
-	case bad != nil && bad.Code == string(auth.CodeKeys) && waited < h.node.Knobs.HandshakeTimeout.Get():
-		return h.wait(slot, awaitingKeys, auth.Identity{})
+	case bad != nil && bad.Code == string(auth.CodeKeys) && waited < min(keysWaitMax, h.node.Knobs.HandshakeTimeout.Get()):
+		return h.wait(slot, r, awaitingKeys, auth.Identity{})
 	case bad != nil:
 		h.reject(slot, why, bad, r)
 	case slices.ContainsFunc(id.Users, h.node.Router.Orders.Barred):
@@ -168,11 +175,11 @@ func (h *Handshakes) prepare(slot uint32, r *wire.Request, id auth.Identity) log
 		to := h.conns.Handle(slot)
 		waits := h.store.Inbox.Prepare(id.Users, id.Groups, func() { h.loop.Call(func() { h.prepared(to) }) })
 		if waits {
-			return h.wait(slot, awaitingStore, id)
+			return h.wait(slot, r, awaitingStore, id)
 		}
 	}
 	if h.storeIsOpening(id.Users) {
-		return h.wait(slot, awaitingOpen, id)
+		return h.wait(slot, r, awaitingOpen, id)
 	}
 	h.admit(slot, r, id)
 	return finished

@@ -7,6 +7,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/meter/outcome"
 )
@@ -31,6 +32,22 @@ func (h *Handshakes) countRefusal(slot uint32, why push.CloseReason, e *wire.HTT
 		h.out.SetRefusedApp(slot, a.Name)
 	}
 	h.outcomes.Refused(refusedRequest(why), h.out.RefusedApp(slot), e.Code, client)
+}
+
+// CountAbandoned counts a failed connect if a client has closed its connection while the node made its login wait.
+func (h *Handshakes) CountAbandoned(slot uint32, c *conn.Conn) {
+	w := h.waiting[slot]
+	if w == nil || c.Why != push.CloseGone && c.Why != push.CloseClient {
+		return
+	}
+	reason, app := "store", ""
+	if w.state == awaitingKeys {
+		reason = string(auth.CodeKeys)
+	}
+	if a := h.node.Apps.Of(w.client.User); a != nil {
+		app = a.Name
+	}
+	h.outcomes.Refused(pushdapi.RequestConnect, app, reason, w.client)
 }
 
 // credential finds a token or user name in a request that cannot be parsed.

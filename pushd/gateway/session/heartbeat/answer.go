@@ -10,6 +10,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/meter/service"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 )
 
@@ -96,8 +97,22 @@ func (h *Heartbeat) Unanswered(slot uint32, c *conn.Conn) {
 // countUnanswered counts a client that has owed an answer for over a second, however few messages it gets.
 func (h *Heartbeat) countUnanswered(slot uint32) {
 	if since := h.states[slot].pingedAt; since != 0 && h.conns.NowMS-since >= lateLeast {
-		h.conns.CountHurt(slot, conn.HurtLate, "ping")
+		h.conns.Fail(slot, h.conns.Conn(slot), service.Behind, "ping")
 	}
+}
+
+// Behind returns by how much a client reads late, judging by its socket and its answers to pings. It is 0 for a client
+// that is less than a second late.
+func (h *Heartbeat) Behind(slot uint32) time.Duration {
+	src := stats.Source{Cols: h.conns.Cols, Late: h.Late()}
+	late := max(src.Cols.Unacked(slot).AgeMS, uint32(1000*src.ReadsLate(slot, h.conns.NowMS)))
+	if since := h.states[slot].pingedAt; since != 0 {
+		late = max(late, h.conns.NowMS-since)
+	}
+	if late < lateLeast {
+		return 0
+	}
+	return time.Duration(late) * time.Millisecond
 }
 
 // publishLate updates the result of Late once a second, and pings the late clients that have answered.
@@ -117,7 +132,7 @@ func (h *Heartbeat) publishLate() {
 		if !h.readsLate(slot, c) {
 			return true
 		}
-		h.conns.CountHurt(slot, conn.HurtLate, "ping")
+		h.conns.Fail(slot, c, service.Behind, "ping")
 		page = append(page, stats.Late{Slot: slot, Since: h.conns.NowMS - h.LateBy(slot)})
 		if h.states[slot].pingedAt == 0 {
 			h.sendPing(slot, c)

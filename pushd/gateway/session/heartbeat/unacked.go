@@ -6,6 +6,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/msclock"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/meter/service"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 )
 
@@ -167,6 +168,6 @@ func (h *Heartbeat) checkSocket(f *flight) (late bool) {
 		h.sockets.credit += samplesPerFind
 	}
 	h.conns.Cols.SetUnacked(slot, u)
-	h.conns.CountHurt(slot, conn.HurtLate, "socket")
+	h.conns.Fail(slot, c, service.Behind, "socket")
 	return true
 }

@@ -90,7 +90,7 @@ func (s *commands) handle(slot uint32, c *conn.Conn, b []byte, binary bool) {
 func (s *commands) count(slot uint32, c *conn.Conn, cmd *protocol.Command, code string, err error) {
 	switch cmd.Type {
 	case protocol.CmdBind:
-		s.conns.CountResult(slot, c, pushdapi.RequestSubscribe, code, err)
+		s.members.CountSubscribe(slot, c, cmd.Group, code, err)
 	case protocol.CmdUp, protocol.CmdPublish, protocol.CmdLogin, protocol.CmdHistory:
 		s.conns.CountResult(slot, c, pushdapi.RequestCommand, code, err)
 	case protocol.CmdAck:

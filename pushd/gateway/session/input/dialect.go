@@ -77,9 +77,9 @@ func (d *dialectClient) Member(group string) (string, bool) {
 	return d.s.rooms.Member(d.slot, group), d.s.members.In(d.c, group)
 }
 
-func (d *dialectClient) CountSubscribe(refusal string, err error) {
+func (d *dialectClient) CountSubscribe(group, refusal string, err error) {
 	if d.c.State() == conn.StateOpen {
-		d.s.conns.CountResult(d.slot, d.c, pushdapi.RequestSubscribe, refusal, err)
+		d.s.members.CountSubscribe(d.slot, d.c, group, refusal, err)
 	}
 }
 

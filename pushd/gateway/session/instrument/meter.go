@@ -14,6 +14,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/meter/outcome"
+	"github.com/pushfleet/pushfleet/pushd/meter/service"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 )
 
@@ -63,28 +64,22 @@ func (m *Meter) Dropped(slot uint32, why push.DropReason) {
 		m.abandoned.Add(slot, m.conns.Conn(slot).Gen())
 	case push.DropOverflow, push.DropTTL, push.DropDisconnect:
 		m.dropping.Add(slot, m.conns.Conn(slot).Gen())
-		m.conns.CountHurt(slot, conn.HurtDrop, why.String())
 	}
 }
 
-// Delivered counts the latency of a message that is now in a connection's socket. If that is over a second, it returns
-// where the message was delayed.
-func (m *Meter) Delivered(slot, openedMS uint32, meta *slab.Meta, now int64) (delayedIn string) {
+// Delivered counts the latency of a message that is now in a connection's socket, and returns the part of it that was
+// spent on this node.
+func (m *Meter) Delivered(slot, openedMS uint32, meta *slab.Meta, now int64) time.Duration {
 	wait := sinceConnected(openedMS, now-meta.At, now)
 	m.local.Record(wait)
-	if wait > int64(time.Second) {
+	if wait > int64(pushdapi.Timely) {
 		m.delayed.Add(slot, uint16(openedMS))
-		delayedIn = "queue"
 	}
-	latency := wait + int64(meta.Transit.Duration())
-	m.latency.Record(latency)
-	if latency > int64(time.Second) && delayedIn == "" {
-		delayedIn = "transit"
-	}
+	m.latency.Record(wait + int64(meta.Transit.Duration()))
 	if meta.Transit != 0 && len(m.transits) > 0 {
 		m.transits.count(slot, meta.Transit)
 	}
-	return delayedIn
+	return time.Duration(wait)
 }
 
 // sinceConnected limits a message's wait to the age of its connection, both in ns. The time that a
@@ -114,6 +109,8 @@ type Snapshot struct {
 	AcceptErrors uint64
 	ListenDrops  uint64
 	PacketLoss   pushdapi.PacketLoss
+	Service      map[uint8]pushdapi.ServiceTotals // by application ID
+	Unserved     service.Users
 
 	Dropping, Abandoned, Delayed int64 // see pushdapi.Queued
 }
@@ -134,6 +131,7 @@ func (m *Meter) Snapshot(s *Snapshot) {
 	s.RecentLocal.Since(&m.localMarks[0])
 	m.conns.TLSConns.Snapshot(&s.TLS)
 	s.Dropping, s.Abandoned, s.Delayed = m.dropping.Count(), m.abandoned.Count(), m.delayed.Count()
+	s.Service, s.Unserved = m.conns.Ledger.Totals(), m.conns.UnservedUsers()
 	s.NowMS = m.conns.NowMS
 	s.Live = int64(m.conns.Live())
 	s.BufferBytes = m.conns.Buffers.Used()

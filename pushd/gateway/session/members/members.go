@@ -8,7 +8,6 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
@@ -86,7 +85,7 @@ func (m *Set) login(slot uint32, c *conn.Conn, user, info string, noLogout bool,
 	}
 	for _, g := range m.node.Router.Orders.Groups(user) {
 		if err := m.Bind(slot, c, g, router.ByBackEnd); err != nil { // one that is in too many groups stays as it is
-			m.conns.CountJoinFailure(slot, c, err)
+			m.countJoinFailure(slot, c, g, err)
 		}
 	}
 	return nil
@@ -105,7 +104,7 @@ func (m *Set) BindAll(slot uint32, c *conn.Conn, groups []string, origin func(in
 	failed, first := 0, error(nil)
 	for i, g := range groups {
 		if err := m.Bind(slot, c, g, origin(i)); err != nil {
-			m.conns.CountJoinFailure(slot, c, err)
+			m.countJoinFailure(slot, c, g, err)
 			failed++
 			if first == nil {
 				first = fmt.Errorf("group %q: %w", g, err)
@@ -135,7 +134,7 @@ func (m *Set) SubscribeAll(slot uint32, c *conn.Conn, subscriptions []wire.Subsc
 		if refusal == "forbidden" && s.Token == "" && !m.access.Anonymous(c) {
 			err = errors.New("no subscription token was sent, so the token's groups or binds claim must include the group")
 		}
-		m.conns.CountResult(slot, c, pushdapi.RequestSubscribe, refusal, err)
+		m.CountSubscribe(slot, c, s.Group, refusal, err)
 		codes = append(codes, cmp.Or(m.RefusalReason(slot, s.Group, err), refusal))
 		m.positions.Logs().Subscribe(slot, c, s, refusal)
 		if err != nil {
@@ -194,12 +193,14 @@ func (m *Set) add(slot uint32, c *conn.Conn, group string, origin router.Origin)
 		return false, err
 	}
 	c.Groups = head
+	m.conns.Settled(slot, c, group)
 	m.positions.GroupJoined(slot, group)
 	return true, nil
 }
 
 // Unbind leaves a group.
 func (m *Set) Unbind(slot uint32, c *conn.Conn, group string) error {
+	m.conns.Settled(slot, c, group)
 	if idx, _ := m.node.Router.GroupLookup([]byte(group)); idx != 0 {
 		if m.access.Verifier != nil && m.groups.Origin(idx, c.Groups)&router.ByToken != 0 {
 			m.storeGrants(slot, m.grantsOf(slot, c)) // or a renewal would take the group for a new one

@@ -20,6 +20,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
+	"github.com/pushfleet/pushfleet/pushd/meter/service"
 )
 
 // Writer writes the messages, control frames and close frames of a loop's connections.
@@ -46,7 +47,8 @@ type Writer struct {
 	next      batch
 	together  together
 	deflating deflating
-	taken     uint64 // bytes that sockets have taken
+	taken     uint64             // bytes that sockets have taken
+	written   service.Deliveries // to the connection that is being written to, until account
 }
 
 // state is the output state of one connection. It has 20 bytes.
@@ -216,7 +218,8 @@ func (o *Writer) account(slot uint32, c *conn.Conn, out, bytes uint32) {
 		a.Delivered.Add(uint64(out))
 	}
 	o.conns.Totals.BytesOut += uint64(bytes)
-	o.queues.Account(&c.Queue, slot, out, bytes, o.conns.NowMS64())
+	o.conns.Account(slot, c, o.written, bytes)
+	o.written = service.Deliveries{}
 }
 
 // gather collects the next write and returns the number of control bytes in
@@ -391,18 +394,17 @@ func (o *Writer) wrote(slot uint32, c *conn.Conn, n int) (out, bytes uint32) {
 	now := o.node.Clock.Now()
 	for range n {
 		bytes += o.queues.Head(&c.Queue).Len
-		o.written(slot, c, now)
+		o.pop(slot, c, now)
 	}
 	return uint32(n), bytes
 }
 
-// written removes the first message, which is now wholly in the socket.
-func (o *Writer) written(slot uint32, c *conn.Conn, now int64) {
+// pop removes the first message, which is now wholly in the socket.
+func (o *Writer) pop(slot uint32, c *conn.Conn, now int64) {
 	n := o.queues.Head(&c.Queue)
-	delayedIn := o.meter.Delivered(slot, c.Opened(), o.node.Messages.Meta(n.Msg), now)
-	if delayedIn != "" {
-		o.conns.CountHurt(slot, conn.HurtDelay, delayedIn)
-	}
+	meta := o.node.Messages.Meta(n.Msg)
+	local := o.meter.Delivered(slot, c.Opened(), meta, now)
+	o.written.Add(o.conns.Delivered(slot, c, local, meta.Transit.Duration()))
 	o.history.Written(o.conns.Handle(slot), n.Msg, now)
 	if c.Is(conn.FlagTraced) {
 		o.trace.Written(slot, c, n)

@@ -17,6 +17,7 @@ import (
 // Lost reports a lost message that no source can replay. The gap has no position.
 func (t *Tracker) Lost(h push.Handle) {
 	if c := t.conns.At(h); c != nil {
+		t.conns.CountGap(h.Slot(), c, "fleet", 0)
 		t.sendGap(h.Slot(), c, protocol.Gap{})
 		c.Set(conn.FlagMissed)
 		t.conns.MarkDirty(h.Slot())
@@ -53,9 +54,9 @@ const reconnectTime = 10 * time.Second
 func (t *Tracker) countGap(slot uint32, c *conn.Conn, q *replay.Resume) {
 	switch {
 	case q.Gap && t.node.RouterKnobs.ReplayTTL.Get() < reconnectTime:
-		t.conns.CountGap(slot, c, "replay.ttl")
-	case q.Overflow:
-		t.conns.CountGap(slot, c, "replay")
+		t.conns.CountGap(slot, c, "replay.ttl", q.Overflow)
+	case q.Overflow > 0:
+		t.conns.CountGap(slot, c, "replay", q.Overflow)
 	}
 }
 
@@ -79,7 +80,7 @@ func (t *Tracker) checkReplay(slot uint32, c *conn.Conn, lacks bool, last, start
 func (r *backlog) jump(slot uint32, c *conn.Conn, reason string, move func() bool) {
 	before := r.frames.position(slot, c)
 	if move() {
-		r.conns.CountGap(slot, c, "retention")
+		r.conns.CountGap(slot, c, "retention", 0)
 		r.tracker.sendGap(slot, c, protocol.Gap{Reason: reason, After: before, Pos: r.frames.position(slot, c)})
 	}
 }
@@ -110,7 +111,7 @@ func (g *GroupLogs) restart(slot uint32, c *conn.Conn, r *groupReplay) {
 		}
 		g.conns.MarkDirty(slot)
 	}
-	g.conns.CountGap(slot, c, "group_log")
+	g.conns.CountGap(slot, c, "group_log", 0)
 	g.tracker.sendGap(slot, c, gap)
 }
 

@@ -31,6 +31,7 @@ func (s *Set) SendLast(slot uint32, group string, last Last) {
 	}
 	if v.Tail != nil && !s.offer(slot, v.Tail) {
 		s.queues.Miss(&s.conns.Conn(slot).Queue, push.DropMemory)
+		s.conns.Dropped(slot, s.conns.Conn(slot), push.DropMemory)
 		s.conns.MarkDirty(slot)
 	}
 }

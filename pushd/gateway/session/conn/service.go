@@ -1,0 +1,192 @@
+package conn
+
+import (
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/msclock"
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/meter/service"
+)
+
+// This file connects the events of a connection to the measure of service; see package service.
+
+// flagsTest are those of the connections that only test the node. Their successes would hide that real clients fail.
+const flagsTest = FlagCheckUser | FlagListenerCheck
+
+// Account counts the messages that were offered to a connection since the last call, and those that were written.
+func (r *Records) Account(slot uint32, c *Conn, written service.Deliveries, bytes uint32) {
+	offered := r.Queues.Account(&c.Queue, slot, written.Count, bytes, written.AgeSum.Seconds(), r.NowMS64())
+	if c.Is(flagsTest) {
+		return
+	}
+	account := r.Ledger.Of(c.Queue.App)
+	account.Owe(uint64(offered))
+	account.Deliver(written)
+}
+
+// Delivered returns the age at which a client gets a message that has just been written. The message has waited for
+// local on this node, and for transit before.
+func (r *Records) Delivered(slot uint32, c *Conn, local, transit time.Duration) (age time.Duration) {
+	age = local + transit
+	if age <= pushdapi.Timely && !c.Is(flagUnserved) {
+		return age
+	}
+	switch {
+	case local > pushdapi.Timely && c.Is(flagPaced):
+		r.Fail(slot, c, service.Delayed, pushdapi.DelayPaced)
+	case local > pushdapi.Timely:
+		r.Fail(slot, c, service.Delayed, pushdapi.DelayQueue)
+	case age > pushdapi.Timely:
+		r.Fail(slot, c, service.Delayed, pushdapi.DelayTransit)
+	}
+	if c.Is(flagUnserved) {
+		age += r.Behind(slot)
+		r.unserved.Delivered(slot, age <= pushdapi.Timely, r.NowMS)
+	}
+	return age
+}
+
+// Dropped counts a message that a connection's queue has dropped.
+func (r *Records) Dropped(slot uint32, c *Conn, why push.DropReason) {
+	switch {
+	case c.Is(flagsTest):
+	case why == push.DropCoalesced: // the client is owed only the newest value
+		r.Ledger.Of(c.Queue.App).Waive()
+	case why == push.DropClosed && c.Is(FlagResume): // the client gets the message or a gap when it returns
+	case why == push.DropClosed:
+		r.Ledger.Of(c.Queue.App).Lose(service.Loss(why), 1)
+	default:
+		r.lose(slot, c, service.Loss(why), 1)
+		r.Fail(slot, c, service.Dropped, why.String())
+	}
+}
+
+// CountGap counts a client that has missed messages and cannot get them. source says what lacks them. A gap whose
+// size is unknown counts as one message.
+func (r *Records) CountGap(slot uint32, c *Conn, source string, missed uint32) {
+	if c.Is(flagsTest) {
+		return
+	}
+	r.loseUnoffered(slot, c, service.LossGap, uint64(max(1, missed)))
+	r.Fail(slot, c, service.Gap, source)
+}
+
+// loseUnoffered counts messages that have never reached the connection's queue.
+func (r *Records) loseUnoffered(slot uint32, c *Conn, why service.Loss, n uint64) {
+	r.Ledger.Of(c.Queue.App).Owe(n)
+	r.lose(slot, c, why, n)
+}
+
+func (r *Records) lose(slot uint32, c *Conn, why service.Loss, n uint64) {
+	r.Ledger.Of(c.Queue.App).Lose(why, n)
+	r.Queues.Lose(&c.Queue, slot, uint32(n), r.NowMS64())
+}
+
+// Hold counts a connection as unserved while a message for it waits for the budget of broadcast.rate_max. published is
+// the message's time on the ms clock.
+func (r *Records) Hold(slot uint32, c *Conn, published uint32) {
+	r.Fail(slot, c, service.Delayed, pushdapi.DelayPaced)
+	if c.Is(flagUnserved) {
+		c.Set(flagPaced)
+		r.unserved.Hold(slot, published)
+	}
+}
+
+// Fail counts the user of an open connection as unserved. It is cheap to call for each message.
+func (r *Records) Fail(slot uint32, c *Conn, h service.Harm, reason string) {
+	if r.markUnserved(slot, c) && r.unserved.Fail(slot, h, reason, r.NowMS) {
+		r.outcomes.Failed(h.Kind(), r.AppName(c), reason, r.sessionClient(slot, c))
+	}
+}
+
+// markUnserved adds a connection to the set, and returns false for one that does not belong there.
+func (r *Records) markUnserved(slot uint32, c *Conn) bool {
+	if c.State() != StateOpen || c.Is(flagsTest) {
+		return false
+	}
+	if !c.Is(flagUnserved) {
+		c.Set(flagUnserved)
+		r.unserved.Add(slot, c.Queue.App, r.sessionClient(slot, c).FleetHash())
+	}
+	return true
+}
+
+// Refused records a subscription that a connection lacks, until Settled or the end of the connection.
+func (r *Records) Refused(slot uint32, c *Conn, refusal service.Refusal) {
+	if r.markUnserved(slot, c) {
+		r.unserved.Refuse(slot, refusal)
+		r.Touched(slot)
+	}
+}
+
+// Settled records that a connection has joined a group, or no longer wants it.
+func (r *Records) Settled(slot uint32, c *Conn, group string) {
+	if c.Is(flagUnserved) {
+		r.unserved.Settle(slot, group)
+		r.Touched(slot)
+	}
+}
+
+// Harms describes the ways in which a connection is not served now.
+func (r *Records) Harms(slot uint32, c *Conn) []pushdapi.Harm {
+	if !c.Is(flagUnserved) {
+		return nil
+	}
+	return r.unserved.Harms(slot, r.NowMS)
+}
+
+// UnservedUsers returns the users who are not served, as of the last second.
+func (r *Records) UnservedUsers() service.Users { return r.unserved.Users() }
+
+// SweepUnserved finds the connections that are served again. Call it at each tick. holding says that overdue group
+// messages or broadcasts wait before the queues.
+func (r *Records) SweepUnserved(holding bool) { r.unserved.Sweep(sweep{r, holding}, r.NowMS) }
+
+// sweep implements service.Conns.
+type sweep struct {
+	*Records
+	holding bool
+}
+
+func (s sweep) Backlog(slot uint32) (overdue, behind bool) {
+	at, waits := s.Queues.Oldest(&s.conns[slot].Queue)
+	return waits && time.Duration(msclock.Since(s.NowMS, at))*time.Millisecond > pushdapi.Timely, s.Behind(slot) > 0
+}
+
+func (s sweep) Held(slot, ageMS uint32) bool {
+	if s.holding {
+		s.Queues.Overdue(&s.conns[slot].Queue, slot, float64(ageMS)/1000, s.NowMS64())
+	}
+	return s.holding
+}
+
+func (s sweep) Missed(slot uint32, messages uint64) {
+	s.loseUnoffered(slot, &s.conns[slot], service.LossUnsubscribed, messages)
+}
+
+func (s sweep) Served(slot uint32) { s.conns[slot].Clear(flagUnserved | flagPaced) }
+
+// CountUser counts the first user of an open connection as connected. A connection without a user counts as one user.
+func (r *Records) CountUser(slot uint32, c *Conn) {
+	if c.State() != StateOpen || c.Is(flagsTest|flagCounted) {
+		return
+	}
+	name := r.node.Router.First(r.Handle(slot), c.Users)
+	if name == "" {
+		name = r.node.Epoch + r.Handle(slot).String()
+	}
+	c.Set(flagCounted)
+	r.census.Enter(c.Queue.App, uint64(r.Handle(slot)), service.Hash(name))
+}
+
+// endService takes a session out of the measure. Call it before the connection leaves its application.
+func (r *Records) endService(slot uint32, c *Conn) {
+	if c.Is(flagUnserved) {
+		r.unserved.Remove(slot)
+	}
+	if c.Is(flagCounted) {
+		r.census.Leave(c.Queue.App, uint64(r.Handle(slot)))
+	}
+	c.Clear(flagUnserved | flagPaced | flagCounted)
+}

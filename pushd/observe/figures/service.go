@@ -1,0 +1,181 @@
+package figures
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/impact"
+	"github.com/pushfleet/pushfleet/internal/prom"
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/meter/service"
+)
+
+// serviceSum adds up the measure of service of all loops for one sample.
+type serviceSum struct {
+	totals   map[uint8]*pushdapi.ServiceTotals // by application ID
+	unserved service.Users
+}
+
+func (sum *serviceSum) addLoop(totals map[uint8]pushdapi.ServiceTotals, unserved service.Users) {
+	for app, t := range totals {
+		sum.of(app).Add(&t)
+	}
+	if sum.unserved == nil {
+		sum.unserved = service.Users{}
+	}
+	for cause, users := range unserved {
+		sum.unserved[cause] = pushdapi.AddToSketch(sum.unserved[cause], users...)
+	}
+}
+
+func (sum *serviceSum) of(app uint8) *pushdapi.ServiceTotals {
+	if sum.totals == nil {
+		sum.totals = map[uint8]*pushdapi.ServiceTotals{}
+	}
+	if sum.totals[app] == nil {
+		sum.totals[app] = &pushdapi.ServiceTotals{}
+	}
+	return sum.totals[app]
+}
+
+// serviceMeter turns the sums of successive samples into the service of each application and of the node.
+type serviceMeter struct {
+	rates     map[uint8]*serviceRates
+	inherited *[push.DropReasonCount]uint64 // the broker's drops at the first sample, which an upgrade has carried over
+}
+
+type serviceRates struct{ owed, delivered, timely, lost, ageMicros counterRate }
+
+func (r *serviceRates) update(now uint32, t *pushdapi.ServiceTotals) *pushdapi.Service {
+	s := &pushdapi.Service{Totals: *t, Owed: r.owed.update(now, t.Owed), Delivered: r.delivered.update(now, t.Delivered),
+		Timely: r.timely.update(now, t.Timely), Lost: r.lost.update(now, t.Lost())}
+	ages := r.ageMicros.update(now, uint64(t.AgeSeconds*1e6))
+	mean := func(seconds int) float64 {
+		const remainder = 0.05 // what is left of one message after three windows
+		if s.Delivered.Of(seconds)*float64(seconds) < remainder {
+			return 0
+		}
+		return ages.Of(seconds) / 1e6 / s.Delivered.Of(seconds)
+	}
+	s.Age = pushdapi.Windows{S1: mean(1), S10: mean(10), S100: mean(100)}
+	return s
+}
+
+// addBrokerDrops counts the messages that were lost before they reached a loop. Their application is not known.
+func (m *serviceMeter) addBrokerDrops(sum *serviceSum, dropped [push.DropReasonCount]uint64) {
+	if m.inherited == nil {
+		m.inherited = &dropped
+	}
+	for _, why := range []push.DropReason{push.DropMemory, push.DropInboxFull, push.DropLinkFull, push.DropUnreachable} {
+		if n := dropped[why] - min(dropped[why], m.inherited[why]); n > 0 {
+			sum.of(0).Add(&pushdapi.ServiceTotals{Owed: n, LostBy: map[string]uint64{why.String(): n}})
+		}
+	}
+}
+
+// fill sets the service, the connected users and the unserved users of a sample that has its Failures.
+func (m *serviceMeter) fill(s *Sample, sum *serviceSum, node *conn.Shared, now uint32) {
+	name := func(app uint8) string {
+		if a := node.Apps.At(app); a != nil {
+			return a.Name
+		}
+		return ""
+	}
+	online := node.Meters.Census.Online()
+	for app := range online {
+		sum.of(app)
+	}
+	unserved := map[uint8]pushdapi.Numbers{}
+	for cause, users := range sum.unserved {
+		unserved[cause.App] = pushdapi.AddToSketch(unserved[cause.App], users...)
+		s.addUnserved(pushdapi.SeriesKey{Kind: cause.Harm.Kind(), App: name(cause.App), Reason: cause.Reason}, users)
+	}
+	if m.rates == nil {
+		m.rates = map[uint8]*serviceRates{}
+	}
+	s.Service, s.AppService, s.Online = &pushdapi.Service{}, map[string]*pushdapi.Service{}, map[string]pushdapi.Online{}
+	var everyone pushdapi.Online
+	for app, totals := range sum.totals {
+		m.rates[app] = cmp.Or(m.rates[app], &serviceRates{})
+		one := m.rates[app].update(now, totals)
+		one.Users = online[app].Users
+		one.Unserved = min(one.Users, int64(math.Round(pushdapi.SketchCount(unserved[app]))))
+		s.Service.Add(one)
+		s.AppService[name(app)], s.Online[name(app)] = one, online[app]
+		everyone.Users += one.Users
+		everyone.Sketch = pushdapi.AddToSketch(everyone.Sketch, online[app].Sketch...)
+	}
+	s.Online[""] = everyone
+}
+
+// addUnserved gives a series of failures the users who are still affected. After an upgrade, the series may be new.
+func (s *Sample) addUnserved(k pushdapi.SeriesKey, users pushdapi.Numbers) {
+	i := slices.IndexFunc(s.Failures, func(one pushdapi.Series) bool { return one.SeriesKey == k })
+	if i < 0 {
+		i = len(s.Failures)
+		s.Failures = append(s.Failures, pushdapi.Series{SeriesKey: k})
+	}
+	s.Failures[i].Users = users
+}
+
+func serviceOf(s *Sample) *pushdapi.Service { return cmp.Or(s.Service, &pushdapi.Service{}) }
+
+// measure lists the figures of the measure of service.
+func measure() []Figure {
+	all := []Figure{
+		total("owed", "pushd_owed_total", "", "Messages that were due to clients, whether or not they arrived. An upgrade resets the count.", func(s *Sample) uint64 { return serviceOf(s).Totals.Owed }),
+		total("timely", "pushd_timely_total", "", "Owed messages that were delivered within 1 s of their publish.", func(s *Sample) uint64 { return serviceOf(s).Totals.Timely }),
+		total("lost", "pushd_lost_total", "", "Owed messages that were dropped, reported as a gap, or sent to a group that the client was refused.", func(s *Sample) uint64 { return serviceOf(s).Totals.Lost() }),
+		level("users.unserved", "pushd_unserved_users", "", "Connected users who lose messages, get them late or lack a subscription now.", func(s *Sample) int64 { return serviceOf(s).Unserved }),
+	}
+	for i := range all {
+		all[i].added = 6
+	}
+	return slices.Concat(all, serviceGuards())
+}
+
+// serviceGuards are the percentages for guards. One client among several says nothing about a change.
+func serviceGuards() []Figure {
+	percent := func(share func(*pushdapi.Service, int) float64) func(*Sample) pushdapi.Windows {
+		return func(s *Sample) pushdapi.Windows {
+			one := serviceOf(s)
+			if one.Unserved == 1 && one.Users > 1 {
+				return pushdapi.Windows{}
+			}
+			return pushdapi.Windows{S1: 100 * share(one, 1), S10: 100 * share(one, 10), S100: 100 * share(one, 100)}
+		}
+	}
+	all := slices.Concat(
+		windows("untimely", "", "", percent((*pushdapi.Service).Untimely)),
+		windows("lost", "", "", percent((*pushdapi.Service).LostShare)),
+		[]Figure{level("unserved", "", "", "", func(s *Sample) float64 { return 100 * impact.UnservedShare(&s.Stats) })})
+	for i := range all {
+		all[i].Metric = ""
+	}
+	return live(all...)
+}
+
+// applicationService writes the measure of each application.
+func applicationService(p *prom.Page, all []pushdapi.App) {
+	if len(all) == 0 {
+		return
+	}
+	family := func(name, kind, help string, get func(*pushdapi.Service) uint64) {
+		p.Family(name, kind, help)
+		write := p.Sample
+		if kind == "counter" {
+			write = p.Count
+		}
+		for _, a := range all {
+			write(prom.Series(name, "application", a.Name), float64(get(cmp.Or(a.Service, &pushdapi.Service{}))))
+		}
+	}
+	family("pushd_app_owed_total", "counter", "The application's part of pushd_owed_total.", func(s *pushdapi.Service) uint64 { return s.Totals.Owed })
+	family("pushd_app_timely_total", "counter", "The application's part of pushd_timely_total.", func(s *pushdapi.Service) uint64 { return s.Totals.Timely })
+	family("pushd_app_lost_total", "counter", "The application's part of pushd_lost_total.", func(s *pushdapi.Service) uint64 { return s.Totals.Lost() })
+	family("pushd_app_users", "gauge", "The application's connected users.", func(s *pushdapi.Service) uint64 { return uint64(s.Users) })
+	family("pushd_app_unserved_users", "gauge", "The application's part of pushd_unserved_users.", func(s *pushdapi.Service) uint64 { return uint64(s.Unserved) })
+}
