@@ -66,7 +66,7 @@ func (f *facts) held() float64 {
 	if f.drops > 0 {
 		return 1
 	}
-	return max(f.waits(), f.late(), f.justLate(), f.arrivesLate(), f.cutOff(), f.inStore(), f.unacked(), f.loss(), f.silent(), f.behind(), min(f.closed(), ramp(f.s.Unsent, 0, 0.3)))
+	return max(f.isLate(), f.waits(), f.late(), f.justLate(), f.arrivesLate(), f.cutOff(), f.inStore(), f.unacked(), f.loss(), f.silent(), f.behind(), min(f.closed(), ramp(f.s.Unsent, 0, 0.3)))
 }
 
 // waits: messages are in the queue for long.

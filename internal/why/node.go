@@ -3,6 +3,7 @@ package why
 import (
 	"fmt"
 
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
 
@@ -17,6 +18,8 @@ func (f *facts) node(others float64) Candidate {
 	late = max(late, f.justLate()*(1-others)) // a little excuses nobody
 	c := Candidate{Kind: Node, Score: max(late, buffer, held), Evidence: f.nodeEvidence()}
 	switch {
+	case f.delayedBy(pushdapi.DelayPaced) > 0:
+		c.Score, c.Cause = 1, Paced
 	case c.Score == 0:
 	case c.Score == buffer:
 		c.Cause = Buffer

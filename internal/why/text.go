@@ -136,6 +136,8 @@ func (f *facts) nodeSentence(cause string) string {
 	case Buffer:
 		return fmt.Sprintf("The send buffer of this node's socket is too small: it was full for %s of %s, at a round trip of up to %s.",
 			share(f.s.SndbufLimited), f.time(), units.Seconds(f.s.RTTMax))
+	case Paced:
+		return "They wait before the connection's queue, because this node's group messages and broadcasts exceed the knob broadcast.rate_max."
 	case Held:
 		return fmt.Sprintf("This node is not writing messages to the socket: the oldest message has waited %s while the socket was empty.", units.Seconds(f.w.Queue.OldestSeconds))
 	}
@@ -195,6 +197,8 @@ func (f *facts) hints(kind Kind, cause string) (try []pushdapi.Hint) {
 		if len(f.w.Refused) > 0 {
 			sent()
 		}
+	case Refused, Lost:
+		hint("check other connections", "pushctl top --by lost")
 	case Client:
 		sent()
 		hint("disconnect the client", "pushctl kick %s", c.Conn)
@@ -224,6 +228,8 @@ func (f *facts) hints(kind Kind, cause string) (try []pushdapi.Hint) {
 		case Broadcast:
 			knob("shorten loop iterations", "broadcast.slice 16")
 			knob("rate-limit broadcasts", "broadcast.rate_max 50000")
+		case Paced:
+			hint("show the limit", "pushctl knob explain broadcast.rate_max")
 		case Buffer:
 			knob("enlarge socket buffers", "socket.unsent_bytes_max 131072")
 		default:

@@ -7,6 +7,7 @@ package why
 import (
 	"cmp"
 	"slices"
+	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
@@ -76,8 +77,10 @@ const (
 	Network   Kind = "network"
 	Publisher Kind = "publisher"
 	Node      Kind = "node"
-	Fleet     Kind = "fleet"  // the way to the node
-	Unsure    Kind = "unsure" // the evidence does not decide
+	Fleet     Kind = "fleet"   // the way to the node
+	Refused   Kind = "refused" // the client lacks a subscription; the cause is the error code
+	Lost      Kind = "lost"    // the client has lost messages, but is not delayed now; the cause is the reason
+	Unsure    Kind = "unsure"  // the evidence does not decide
 )
 
 // Causes, by kind.
@@ -101,6 +104,7 @@ const (
 	Broadcast  = "broadcast"  // node: its loop has long turns, of broadcasts
 	Buffer     = "buffer"     // node: send buffer too small
 	Late       = "late"       // node: its loop is late, and nothing says why
+	Paced      = "paced"      // node: messages wait for the budget of broadcast.rate_max
 	Held       = "held"       // node: it does not write what waits
 
 	Unreachable = "unreachable" // fleet: the user's owner does not answer. The other causes are the stages of pushdapi.Delay
@@ -126,6 +130,8 @@ type Verdict struct {
 	Candidates []Candidate     `json:"candidates"`
 	Missing    []Missing       `json:"missing,omitempty"`
 	Try        []pushdapi.Hint `json:"try,omitempty"`
+
+	AgeSeconds float64 `json:"age_seconds,omitempty" added:"6"` // of the messages when they arrive; 0 if they are on time
 }
 
 // From where on scores decide.
@@ -139,11 +145,14 @@ const (
 // Judge ranks the candidates. It accepts any evidence, also none.
 func Judge(e Evidence) Verdict {
 	f := read(&e)
-	v := Verdict{Held: f.held(), Candidates: f.candidates(), Missing: e.Missing}
+	v := Verdict{Held: f.held(), Candidates: f.candidates(), Missing: e.Missing, AgeSeconds: f.age()}
 	top, next := &v.Candidates[0], &v.Candidates[1]
+	lossKind, lossCause, losses := f.losses()
 	switch {
 	case e.Seen == nil:
 		v.Kind, v.Sentence = Unsure, "No data is available for this connection."
+	case v.Held < heldLeast && losses != "":
+		v.Kind, v.Cause, v.Held = lossKind, lossCause, 1
 	case v.Held < heldLeast:
 		v.Kind, v.Sentence = Healthy, f.healthySentence()+f.unreachableNote()
 	case !decides(top, next):
@@ -151,6 +160,7 @@ func Judge(e Evidence) Verdict {
 	default:
 		v.Kind, v.Cause, v.Sentence = top.Kind, top.Cause, f.sentence(top)
 	}
+	v.Sentence = strings.TrimSpace(f.ageSentence() + v.Sentence + " " + losses)
 	v.Try = f.hints(v.Kind, v.Cause)
 	return v
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/why"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
@@ -17,7 +18,7 @@ import (
 type whyAbsent struct {
 	Node   string               `json:"node"` // that was asked
 	User   string               `json:"user"`
-	Kind   string               `json:"kind"`            // absent, or reconnecting
+	Kind   string               `json:"kind"`            // absent, reconnecting or refused
 	Replay int                  `json:"replay"`          // messages kept for when it comes back
 	Ended  int                  `json:"ended,omitempty"` // connections within the last minute
 	Last   []pushdapi.ClosedRow `json:"last,omitempty"`  // connections that it had, the latest first
@@ -36,9 +37,11 @@ const (
 // many did within the last minute.
 func (w *whying) closed(ctx context.Context, c *pushdapi.Client) (rows []pushdapi.ClosedRow, ended int, err error) {
 	rows, err = c.Closed(ctx, "", closedLookMax)
-	rows = slices.DeleteFunc(rows, func(r pushdapi.ClosedRow) bool { return r.User != w.arg })
-	for ended < len(rows) && time.Since(rows[ended].At) < time.Minute {
-		ended++
+	rows = slices.DeleteFunc(rows, func(r pushdapi.ClosedRow) bool { return cmp.Or(r.User, r.ClaimedUser) != w.arg })
+	for _, r := range rows {
+		if !r.Refused && time.Since(r.At) < time.Minute {
+			ended++
+		}
 	}
 	return rows[:min(whyLast, len(rows))], ended, err
 }
@@ -84,10 +87,29 @@ func (w *whying) absent(ctx context.Context, found *app.Answers[whyFound]) error
 			x.Kind = "reconnecting"
 		}
 	}
+	if lastRefusal(a.Vals) != nil {
+		for _, x := range a.Vals {
+			x.Kind = string(why.Refused)
+		}
+	}
 	unseen := unseenNodes(found)
 	err := w.Print(app.Each(a.Vals, func() []string { return absentLines(a.Vals, ended, unseen) }))
 	// One of the silent ones may have it.
 	return cmp.Or(err, a.Err(), found.Err(), app.Told(&absentError{w.arg}))
+}
+
+// lastRefusal returns the user's latest connection on any node if it was refused, and otherwise nil.
+func lastRefusal(all []*whyAbsent) *pushdapi.ClosedRow {
+	var latest *pushdapi.ClosedRow
+	for _, a := range all {
+		if len(a.Last) > 0 && (latest == nil || a.Last[0].At.After(latest.At)) {
+			latest = &a.Last[0]
+		}
+	}
+	if latest == nil || !latest.Refused {
+		return nil
+	}
+	return latest
 }
 
 // unseenNodes returns the number of nodes that did not respond to pushctl, or to any node that was asked.
@@ -111,12 +133,19 @@ func absentLines(all []*whyAbsent, ended, unseen int) []string {
 	if ended >= restless {
 		lines = []string{fmt.Sprintf("%s reconnects often: %s closed within the last minute.", user, units.Plural(int64(ended), "connection"))}
 	}
+	if r := lastRefusal(all); r != nil {
+		text := fmt.Sprintf("%s cannot connect: the last attempt with that name was refused at %s (%s).", user, r.At.Local().Format("15:04:05"), table.Safe(cmp.Or(r.Detail, r.Reason)))
+		lines = table.Wrap(text, "  ", table.Columns)
+	}
 	known := false
 	for _, a := range all {
 		for _, r := range a.Last {
 			known = true
 			text := fmt.Sprintf("%s closed %s (%s) after %s, delivered %s", r.Conn, r.At.Local().Format("15:04:05"), table.Safe(r.Reason),
 				units.Seconds(r.AgeSeconds), units.Count(r.Delivered))
+			if r.Refused {
+				text = fmt.Sprintf("%s refused %s (%s) from %s", r.Conn, r.At.Local().Format("15:04:05"), table.Safe(r.Reason), table.Safe(r.Peer))
+			}
 			if r.Detail != "" {
 				text += ", " + table.Safe(r.Detail)
 			}
