@@ -32,6 +32,7 @@ type Held struct {
 	Revision uint64 `json:"revision"`
 	Guard    string `json:"guard,omitempty"`
 	Rollout  string `json:"rollout,omitempty"`
+	Intended bool   `json:"intended,omitempty" added:"6"` // see RolloutStart
 	Deadline Time   `json:"deadline_ms,omitempty"`
 	// Then is what follows, each from the Deadline of the one before on, so
 	// that a node can go back with every keeper dead. The last has no
@@ -174,6 +175,8 @@ type RolloutStart struct {
 	Guard   string   `json:"guard,omitempty"`
 	ForMS   int64    `json:"for_ms,omitempty"`
 	IfRev   *uint64  `json:"if_rev,omitempty"`
+	// Intended keeps the rollout running although a critical incident begins on a changed node.
+	Intended bool `json:"intended,omitempty" added:"6"`
 }
 
 // RolloutMove advances a rollout or ends it.
@@ -224,6 +227,7 @@ type Rollout struct {
 	EndedBy  string            `json:"ended_by,omitempty"`
 	EndWhy   string            `json:"end_why,omitempty"`
 	EndedAt  Time              `json:"ended_ms,omitempty"`
+	Intended bool              `json:"intended,omitempty" added:"6"` // see RolloutStart
 }
 
 // SoakedAt is when the current step may be followed by the next.

@@ -258,6 +258,9 @@ func (s *Server) counts() keeperapi.Counts {
 	return c
 }
 
+// watchedByDefault always holds. It selects the figure that a rollout without a guard shows.
+const watchedByDefault = "unserved <= 100%"
+
 func (s *Server) rollout(r *http.Request) (any, error) {
 	id := r.PathValue("id")
 	ro, ok := s.cfg.State.Rollout(id)
@@ -266,8 +269,8 @@ func (s *Server) rollout(r *http.Request) (any, error) {
 	}
 	out := keeperapi.RolloutInfo{Rollout: ro, NowMS: s.cfg.Now()}
 	seen := s.cfg.Sessions.Seen()
-	expr, err := guard.ParseStored(ro.Guard)
-	if ro.Guard == "" || err != nil {
+	expr, err := guard.ParseStored(cmp.Or(ro.Guard, watchedByDefault))
+	if err != nil {
 		expr = nil
 	}
 	var rest []map[string]float64

@@ -110,6 +110,9 @@ func (v *view) held(knob string) (h keeperapi.Held, ok bool) {
 	}
 	h = keeperapi.Held{Value: w.value.Value, Layer: w.scope.Layer(), Scope: w.scope, Revision: w.value.Revision,
 		Guard: w.value.Guard, Rollout: w.value.Rollout, Deadline: w.value.Deadline}
+	if r := v.s.rollouts[h.Rollout]; r != nil && h.Layer == keeperapi.LayerCanary {
+		h.Intended = r.Intended
+	}
 	h.Then = later(layers, h.Deadline)
 	if h.Guard != "" || h.Layer == keeperapi.LayerCanary {
 		h.Else, h.ElseThen = without(layers, w)

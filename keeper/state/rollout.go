@@ -140,7 +140,7 @@ func (s *State) judgeStart(c *command, b *keeperapi.RolloutStart) (commit, *keep
 		}
 	}
 	r := &rollout{Rollout: keeperapi.Rollout{ID: fmt.Sprintf("ro%d", s.revision+1), Phase: keeperapi.PhaseRunning,
-		Scope: b.Changes[0].Scope, Values: map[string]string{}, Steps: b.Steps, SoakMS: b.SoakMS, Guard: b.Guard,
+		Scope: b.Changes[0].Scope, Values: map[string]string{}, Steps: b.Steps, SoakMS: b.SoakMS, Guard: b.Guard, Intended: b.Intended,
 		Revision: s.revision + 1, Started: c.At, Who: c.Who, Why: c.Why, From: c.From}}
 	for _, a := range b.Changes {
 		r.Values[a.Knob] = a.Value

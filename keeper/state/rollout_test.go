@@ -196,3 +196,21 @@ func TestWhoLosesACanaryIsTold(t *testing.T) {
 		})
 	}
 }
+
+func TestOnlyAnIntendedRolloutNeedsVersion7AndTellsTheNodes(t *testing.T) {
+	for intended, version := range map[bool]int{false: 1, true: 7} {
+		s := New()
+		start := Command{Op: OpRolloutStart, At: 1, Body: keeperapi.RolloutStart{Changes: []keeperapi.Assign{{Knob: "tap.on", Scope: keeperapi.Fleet, Value: "on"}},
+			Steps: []string{"1", "all"}, Intended: intended}}
+		for _, c := range []Command{{Op: OpJoin, At: 1, Body: joinOf("gw-1", nil, fleetSchema(), 100_000)}, start} {
+			text, err := Encode(c)
+			if err != nil {
+				t.Fatal(err)
+			}
+			s.Apply(0, text)
+		}
+		if h, ok := s.HeldBy("gw-1", "tap.on"); !ok || h.Intended != intended || start.Needs() != version {
+			t.Errorf("intended %v: the node holds %+v, and the command needs version %d", intended, h, start.Needs())
+		}
+	}
+}

@@ -81,6 +81,9 @@ func RolloutTerms(id string, r *keeperapi.RolloutStart, now time.Time) string {
 	if id != "" {
 		s = "rollout " + Safe(id) + ", " + s
 	}
+	if r.Intended {
+		s += ", incidents are intended"
+	}
 	if more := Terms(time.Duration(r.ForMS)*time.Millisecond, r.Guard, now); more != "" {
 		s += ", " + more
 	}

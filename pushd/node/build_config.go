@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 	"github.com/pushfleet/pushfleet/keeper/member"
@@ -78,6 +79,7 @@ func (n *Node) buildKeepers() (err error) {
 		OnRevert: n.journal.Reverted, Vet: n.preflight.Change, Warn: n.preflight.Warnings, ExhaustedQuota: n.quota.Exhausted,
 		Health:  func() string { return n.drainer.Phase().String() },
 		AddLoad: func(load map[string]float64) { n.converge.AddProgress(load) },
+		Stats:   func() *pushdapi.Stats { return n.figures.LastStats() },
 		GuardFigures: func() map[string]float64 {
 			if s := n.figures.Last(); s != nil {
 				return s.GuardFigures()

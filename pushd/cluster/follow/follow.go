@@ -33,6 +33,8 @@ type Config struct {
 
 	// Figures and GuardFigures return the last second's metrics, for lists of nodes and for guards. They must not wait.
 	Figures, GuardFigures func() map[string]float64
+	// Stats returns the last sample, or nil. It must not wait, and may be nil.
+	Stats func() *pushdapi.Stats
 	// OnRevert is agent.Config.OnRevert.
 	OnRevert func(knobs, why string)
 	// Health is the node's state in a word.
@@ -62,7 +64,7 @@ func New(c Config) (*Follower, error) {
 	f.agent, err = agent.New(agent.Config{
 		Client: c.Client, Registry: c.Registry, Dir: c.Dir, Log: c.Log,
 		ID: c.ID, Epoch: c.Epoch, Address: c.Address, Version: c.Version, Labels: c.Labels, Tokens: c.Tokens, Peers: peers,
-		Figures: c.GuardFigures, Dimension: pushdapi.FigureDimension, OnRevert: c.OnRevert, Vet: c.Vet, Warn: c.Warn, Documents: c.Documents, Successor: c.Successor,
+		Figures: c.GuardFigures, Harms: c.harms, Dimension: pushdapi.FigureDimension, OnRevert: c.OnRevert, Vet: c.Vet, Warn: c.Warn, Documents: c.Documents, Successor: c.Successor,
 		Status: c.status,
 	})
 	if err != nil {
