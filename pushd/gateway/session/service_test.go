@@ -10,6 +10,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -43,7 +44,9 @@ func TestRefusedGroupCountsItsMessagesAsLostUntilTheClientGivesUp(t *testing.T) 
 	if _, c := measured(r, 1); len(c.Harms) != 1 || c.Harms[0].Group != "room" || c.Harms[0].Reason != "forbidden" || c.Service.Lost.S100 == 0 {
 		t.Errorf("got %+v and %+v", c.Harms, c.Service)
 	}
-	if handed := r.State(1).Refusals; len(handed) != 1 || handed[0].Group != "room" {
+	var state handover.Conn
+	r.Do(func() { r.Conns.HandOver(1, &state) })
+	if handed := state.Refusals; len(handed) != 1 || handed[0].Group != "room" {
 		t.Errorf("an upgrade would carry over %+v", handed)
 	}
 	client.Ask(`{"type":"unbind","group":"room"}`, "error", "group")

@@ -3,18 +3,17 @@ package handshake_test
 import (
 	"slices"
 	"testing"
-	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
+	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
 func TestLoginWithoutKeysFailsWhetherTheClientWaitsOrGivesUp(t *testing.T) {
 	t.Parallel()
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Access.Verifier = sessiontest.Tokens{} }, "handshake.timeout", "5m")
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Access.Verifier = sessiontest.Tokens{} }, "handshake.timeout", "2m")
 	refused := func(total uint64) func() bool {
 		return func() bool {
 			return slices.ContainsFunc(r.Node.Meters.Outcomes.Failures(), func(s pushdapi.Series) bool {
@@ -24,7 +23,11 @@ func TestLoginWithoutKeysFailsWhetherTheClientWaitsOrGivesUp(t *testing.T) {
 	}
 	hasty := r.Raw()
 	hasty.Send(sessiontest.Request(push.ProtoStream, "token=lost"))
-	testwait.For(time.Minute).Until(t, "the login waits", func() bool { return r.State(1).Asked != 0 })
+	r.Eventually("the login waits", func() bool {
+		var state handover.Conn
+		r.Handshakes.HandOver(1, r.Conns.Conn(1), &state)
+		return state.Asked != 0
+	})
 	hasty.Close()
 	r.Eventually("the abandoned login counted", refused(1))
 
