@@ -214,7 +214,7 @@ func valueText(v any) (string, error) {
 		for i := range v {
 			entry, ok := v[i].(string)
 			if !ok {
-				return "", fmt.Errorf("invalid entry %v: write a list of strings", v[i])
+				return "", fmt.Errorf("invalid value %v in a list: write strings", v[i])
 			}
 			entries[i] = entry
 		}

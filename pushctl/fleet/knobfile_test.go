@@ -123,3 +123,10 @@ func FuzzDecodeKnobs(f *testing.F) {
 		}
 	})
 }
+
+func TestImportedArrayKeepsItsEntries(t *testing.T) {
+	file, err := decodeKnobs("[fleet]\n\"groups.public\" = [\"staff party\", \"news\"]\n")
+	if got, want := file["fleet"]["groups.public"], `["staff\u0020party","news"]`; err != nil || got != want {
+		t.Errorf("got %s and %v, want %s", got, err, want)
+	}
+}
