@@ -122,8 +122,8 @@ soak-fleet: build ## long faults, a disaster, and random faults for NEMESIS (3m)
 	E2E_DISASTER=1 BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -run TestOneHostGrowsToThree -v ./pushd/cluster/e2e
 	E2E_CLIENTS=$(CLIENTS) E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -timeout 0 -parallel 1 -run 'TestFleet|TestOperator|TestRestless' -v ./pushd/cluster/e2e
 
-soak-experiments: build ## checks that an experiment finds a shadow that uses 20 % more CPU, and counts the right verdicts in 40 experiments on demo traffic
-	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run 'TestTeeHandicapIsFound|TestTeeOnTheDemo' -v ./pushctl/e2e
+soak-experiments: build ## checks that an experiment finds a shadow that uses 20 % more CPU, that harmless changes pass, and counts the right verdicts in 40 experiments on demo traffic
+	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run 'TestTeeHandicapIsFound|TestTeeOnTheDemo|TestTeePassesHarmlessChanges' -v ./pushctl/e2e
 
 soak-memory: build ## three nodes with reconnects, rooms and stored messages for two hours; fails if memory grows
 	BIN=$(CURDIR)/bin $(GO) test -timeout 0 -run '^$$' -bench Endurance -benchtime 1x -v ./pushd/cluster/e2e

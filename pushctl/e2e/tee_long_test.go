@@ -60,7 +60,7 @@ func TestTeeOnTheDemo(t *testing.T) {
 			return r.Result == "fail" && r.effect(t, "deliver_p50").Result == "worse" && !r.Trials[0].Verdict.TradeOff
 		}},
 		{"--set queue.messages_max=64", 2, 1, func(t *testing.T, r *report) bool {
-			return r.Trials[0].Verdict.TradeOff && r.effect(t, "queue_wait").Result == "better" && r.effect(t, "drops").Result == "worse"
+			return r.Result == "fail" && r.Rollout == "" && r.effect(t, "drops").Result == "worse"
 		}},
 		{"--for 2m", 4, 1, func(_ *testing.T, r *report) bool {
 			return !slices.ContainsFunc(r.Trials[0].Verdict.Effects, func(e effect) bool { return e.Result == "better" || e.Result == "worse" })
@@ -100,5 +100,31 @@ func TestTeeOnTheDemo(t *testing.T) {
 		if wrong > x.wrongMax {
 			t.Fail()
 		}
+	}
+}
+
+func TestTeePassesHarmlessChanges(t *testing.T) {
+	const limit, atOnce = 2 * time.Minute, 5
+	settings := []string{"gc.percent=300", "queue.messages_max=2048", "queue.bytes_max=2MiB", "replay.ttl=2m", "conn.groups_max=32",
+		"user.sessions_max=16", "broadcast.slice=128", "read.rate_max=500", "message.bytes_max=128KiB", "broadcast.rate_max=1000000"}
+	passed := 0
+	for batch := range slices.Chunk(settings, atOnce) {
+		t.Run(batch[0]+" and others", func(t *testing.T) {
+			var running []*command
+			for _, setting := range batch {
+				running = append(running, trySetting(t, setting, limit))
+			}
+			for i, c := range running {
+				r, code := c.report(t, limit)
+				took := r.End.Sub(r.Begin)
+				t.Logf("%s: %s after %.0f s: %s", batch[i], r.Result, took.Seconds(), r.Why)
+				if r.Result == "pass" && code == 0 && took <= limit && r.Rollout != "" {
+					passed++
+				}
+			}
+		})
+	}
+	if passed < 9 {
+		t.Errorf("only %d of %d harmless changes passed within %v", passed, len(settings), limit)
 	}
 }

@@ -45,6 +45,7 @@ func (c *command) wait(t *testing.T, most time.Duration) int {
 // report is what an experiment found, as far as tests look at it.
 type report struct {
 	Result, Why string
+	Rollout     string
 	Begin, End  time.Time
 	From, To    struct{ Name, Version string }
 	Trials      []struct {

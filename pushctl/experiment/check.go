@@ -52,6 +52,7 @@ func (e *experiment) reachShadows(ctx context.Context) error {
 	for _, shadow := range e.shadows() {
 		s, flag := newSide(shadow, e.begin), "--to"
 		s.knobs = &knobs{node: shadow}
+		s.driver = shadow.Driver
 		if shadow == e.o.Control {
 			e.control, flag = s, "--control"
 		} else {
@@ -88,6 +89,9 @@ func (e *experiment) planKnobs(ctx context.Context) error {
 		same, err := e.sideOfTrial(i).knobs.look(ctx, set, e.o.Plan.setsAtStart())
 		if err != nil {
 			return err
+		}
+		if why := e.unexercised(set); why != "" {
+			e.note("this experiment cannot pass: %s", why)
 		}
 		if same && !e.o.Mirror && (e.o.Control == nil || e.o.To.Temporary) {
 			e.note("%s", alikeText(set))

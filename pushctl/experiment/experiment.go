@@ -34,6 +34,7 @@ type Production interface {
 type Driver interface {
 	Run(ctx context.Context, r *teewire.Reader) error
 	Counts() drive.Counts
+	Receipts() drive.Receipts
 }
 
 // Shadow is a node that takes mirrored traffic, and what drives it.

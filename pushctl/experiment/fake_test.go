@@ -260,9 +260,21 @@ type fakeDriver struct {
 	counts drive.Counts
 	each   func(*drive.Counts) // at each look
 	ran    bool
+
+	begin    time.Time
+	received uint64 // per second, of fakeOwed
 }
 
-func newFakeDriver() *fakeDriver { return &fakeDriver{counts: drive.Counts{Open: 50, Joined: 50}} }
+const fakeOwed = 1000
+
+func newFakeDriver() *fakeDriver {
+	return &fakeDriver{counts: drive.Counts{Open: 50, Joined: 50}, begin: time.Now(), received: fakeOwed}
+}
+
+func (d *fakeDriver) Receipts() drive.Receipts {
+	second := []drive.Receipt{{Received: d.received, Timely: d.received, Production: fakeOwed}}
+	return drive.Receipts{Begin: d.begin, Seconds: slices.Repeat(second, int(time.Since(d.begin).Seconds()))}
+}
 
 func (d *fakeDriver) Run(ctx context.Context, r *teewire.Reader) error {
 	for {

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushctl/experiment/drive"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/report"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/verdict"
 )
@@ -63,7 +64,7 @@ func (e *experiment) finish() {
 		r.Beside = &c
 		r.Control.Connections = sideOf(e.control).Connections
 	}
-	likeMemory(e.sides())
+	likeMeasures(e.sides())
 	r.Cost = e.cost()
 	r.Plots = e.plots()
 	if !e.o.Mirror && !e.arms.IsZero() {
@@ -104,6 +105,9 @@ func (e *experiment) excluded() []verdict.Span {
 	out := slices.Clone(e.r.Excluded)
 	for _, shadow := range e.shadows() {
 		for _, s := range shadow.Counts().Excluded {
+			if s.Why == drive.DropLost && shadow != e.o.Control { // the tried setting may be the cause
+				continue
+			}
 			span := verdict.Span{From: s.From.Sub(e.begin).Seconds(), To: s.To.Sub(e.begin).Seconds(), Why: s.Why}
 			if e.measured == 0 || s.From.Before(e.arms.Add(e.measured)) {
 				out = append(out, span)
@@ -125,7 +129,7 @@ func (e *experiment) method() verdict.Method {
 
 // judge evaluates the windows that have ended by a time since the first slot.
 func (e *experiment) judge(until time.Duration) []verdict.Verdict {
-	likeMemory(e.sides())
+	likeMeasures(e.sides())
 	begin := e.arms.Sub(e.begin).Seconds()
 	var exclude []verdict.Span
 	for _, s := range e.excluded() {
@@ -135,11 +139,12 @@ func (e *experiment) judge(until time.Duration) []verdict.Verdict {
 	for trial, set := range e.trials() {
 		tried := e.sideOfTrial(trial)
 		series := func(m verdict.Metric) verdict.Series {
-			return verdict.Series{Metric: m, Production: e.production.points(m.Name, begin),
-				Shadow: tried.points(m.Name, begin), Control: cmp.Or(e.control, tried).points(m.Name, begin)}
+			return verdict.Series{Metric: m, Production: e.points(e.production, m.Name, begin),
+				Shadow: e.points(tried, m.Name, begin), Control: e.points(cmp.Or(e.control, tried), m.Name, begin)}
 		}
 		in := verdict.Input{Method: e.method(), Pairs: e.o.Plan.pairs(trial, until), Exclude: exclude,
-			Queued: series(verdict.Metric{Name: queuedSeries}), QueueKnob: ChangesQueues(set)}
+			Queued: series(verdict.Metric{Name: queuedSeries}), QueueKnob: ChangesQueues(set), Unexercised: e.unexercised(set)}
+		e.compareDrivers(&in, tried)
 		for _, m := range verdict.Metrics() {
 			in.Series = append(in.Series, series(m))
 		}
@@ -162,8 +167,11 @@ func (e *experiment) plots() (out []report.Plot) {
 			p.At = append(p.At, float64(i)*step)
 		}
 		line := func(s *side) report.Values {
-			readings, rows := s.all()
-			return thin(amounts(m.Name, readings, rows), step, n)
+			seconds := e.amounts(s, m.Name)
+			if ofReceipts()[m.Name] != nil && e.control != nil {
+				widen(seconds, e.amounts(e.control, m.Name))
+			}
+			return thin(seconds, step, n)
 		}
 		p.Production = line(e.production)
 		if e.to != nil {
@@ -175,6 +183,13 @@ func (e *experiment) plots() (out []report.Plot) {
 		out = append(out, p)
 	}
 	return out
+}
+
+// widen gives each second at least the denominator that it has on the control.
+func widen(seconds, control []timed) {
+	for i := range min(len(seconds), len(control)) {
+		seconds[i].den = max(seconds[i].den, control[i].den)
+	}
 }
 
 // thin sums up the seconds of each step.

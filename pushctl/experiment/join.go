@@ -69,7 +69,7 @@ func (e *experiment) join(ctx context.Context) error {
 			limit = joinLeast + time.Duration(e.tap.Connections)*joinPerConn
 		}
 		since := time.Since(begun)
-		if e.hasJoined() {
+		if e.hasJoined(since > limit) {
 			break
 		}
 		if since > limit {
@@ -79,7 +79,7 @@ func (e *experiment) join(ctx context.Context) error {
 	}
 	for _, s := range e.shadows() {
 		c := s.Counts()
-		if err := c.AllRefused(); err != nil {
+		if err := c.AllRefused(); err != nil && !e.mayLockOut(s) {
 			return &stop{reason: StopShadow, detail: shadowName(s) + ": " + err.Error()}
 		}
 	}
@@ -95,11 +95,18 @@ func (e *experiment) join(ctx context.Context) error {
 	return nil
 }
 
-func (e *experiment) hasJoined() bool {
+// mayLockOut reports whether only the tried settings can explain that a shadow lacks connections that the control
+// has. The verdict then reports the loss.
+func (e *experiment) mayLockOut(s *Shadow) bool {
+	return s.Temporary && s != e.o.Control && e.o.Plan.setsAtStart() && len(e.o.Set)+len(e.o.Sweep) > 0
+}
+
+// hasJoined reports whether the measurement can begin. overdue says that the time for joining is over.
+func (e *experiment) hasJoined(overdue bool) bool {
 	if e.tap == nil || !e.tap.Active || e.tap.Joining {
 		return false
 	}
-	return !slices.ContainsFunc(e.shadows(), e.lacks)
+	return !slices.ContainsFunc(e.shadows(), func(s *Shadow) bool { return e.lacks(s) && !(overdue && e.mayLockOut(s)) })
 }
 
 // lacks tells whether connections are still to come to a shadow. Those that it

@@ -103,3 +103,6 @@ func (k *Keeper) Counts() drive.Counts {
 	c.Read, c.Replayed = maps.Clone(c.Read), maps.Clone(c.Replayed)
 	return c
 }
+
+// Receipts implements Driver. A recording has no clients.
+func (k *Keeper) Receipts() drive.Receipts { return drive.Receipts{} }

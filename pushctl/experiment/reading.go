@@ -16,6 +16,8 @@ type reading struct {
 	cpu       float64 // seconds
 	delivered float64
 	dropped   float64
+	lost      float64 // by the measure of service; see likeMeasures
+	measured  bool    // the node has the measure of service
 	writes    float64
 	wouldWait float64
 	switches  float64
@@ -37,16 +39,27 @@ func readingOf(s *pushdapi.Stats, at float64) reading {
 	for _, n := range s.DroppedBy {
 		r.dropped += float64(n)
 	}
+	r.lost = r.dropped
+	if s.Service != nil {
+		r.lost = float64(s.Service.Totals.Lost())
+		r.measured = true
+	}
 	if len(s.SilentLoop) > 0 { // sums that lack a loop are none
+		r.lost = math.NaN()
 		r.delivered, r.dropped, r.writes, r.wouldWait, r.queued = math.NaN(), math.NaN(), math.NaN(), math.NaN(), math.NaN()
 	}
 	return r
 }
 
-// likeMemory has all sides compared by PSS if one of them, an older build, does
-// not tell what is its own.
-func likeMemory(sides []*side) {
-	lacks := func(r reading) bool { return r.own == 0 && r.pss > 0 }
+// likeMeasures makes sides comparable if one runs an older build: all then use PSS instead of their own memory, or
+// drops instead of the measure of service. Production, the first side, does not decide how shadows count losses.
+func likeMeasures(sides []*side) {
+	fallBack(sides, func(r reading) bool { return r.own == 0 && r.pss > 0 }, func(r *reading) { r.own = r.pss })
+	fallBack(sides[1:], func(r reading) bool { return !r.measured }, func(r *reading) { r.lost = r.dropped })
+}
+
+// fallBack replaces a figure in all readings if any reading lacks it.
+func fallBack(sides []*side, lacks func(reading) bool, replace func(*reading)) {
 	someLack := slices.ContainsFunc(sides, func(s *side) bool {
 		readings, _ := s.all()
 		return slices.ContainsFunc(readings, lacks)
@@ -57,10 +70,15 @@ func likeMemory(sides []*side) {
 	for _, s := range sides {
 		s.mu.Lock()
 		for i := range s.readings {
-			s.readings[i].own = s.readings[i].pss
+			replace(&s.readings[i])
 		}
 		s.mu.Unlock()
 	}
+}
+
+// offeredSince is the number of messages that were delivered or lost since an earlier reading.
+func (r *reading) offeredSince(before *reading) float64 {
+	return r.delivered - before.delivered + r.lost - before.lost
 }
 
 // gapMax is how far apart two readings may be of which a difference is made.

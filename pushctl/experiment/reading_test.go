@@ -16,7 +16,7 @@ func TestMemoryIsTheProcesssOwn(t *testing.T) {
 			s := pushdapi.Stats{Memory: m, Connections: pushdapi.Connections{Total: 10}}
 			sides = append(sides, &side{readings: []reading{readingOf(&s, 1)}})
 		}
-		likeMemory(sides)
+		likeMeasures(sides)
 		for i, want := range []float64{wantA, wantB} {
 			r := &sides[i].readings[0]
 			if a := ofReadings()[verdict.MemoryPerConn](r, r); a.ratio() != want {

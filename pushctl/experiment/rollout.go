@@ -3,11 +3,8 @@ package experiment
 import (
 	"fmt"
 	"math"
-	"strings"
-	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/report"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/verdict"
 )
@@ -24,37 +21,25 @@ func rollout(t *report.Trial, production *pushdapi.Stats, addr string) string {
 	return command + " --plan 1,10%,all --guard " + pushdapi.Quote(guardFor(&t.Verdict, production.ByName()))
 }
 
-// guardFor allows twice what the experiment predicts for production. It always limits drops and closes, and also
-// every other metric that got worse.
+// guardFor limits the unserved users and the lost messages to a little more than production has now. Messages that
+// a node drops before it knows their users count only as lost. A cost that rose may reach twice its predicted value.
 func guardFor(v *verdict.Verdict, now map[string]float64) string {
-	rate := func(name string) float64 { return max(now[name+".10s"], now[name+".100s"]) }
-	seconds := func(s float64) string {
-		return quantity.FormatDuration(time.Duration(headroom(s*1e3, 1)) * time.Millisecond)
+	usual := func(name string) float64 { return max(now[name+".10s"], now[name+".100s"]) }
+	above := func(percent float64) float64 { return math.Ceil(1.2*percent + 0.5) }
+	guard := fmt.Sprintf("unserved < %.0f%% && lost.10s < %.0f%%", above(now["unserved"]), above(usual("lost")))
+	if _, measured := now["unserved"]; !measured { // release 0.5.0 or earlier
+		guard = fmt.Sprintf("drops.10s < %.0f/s && closed.10s < %.0f/s", headroom(usual("drops"), 5), headroom(usual("closed"), 5))
 	}
-	drops := rate("drops")
-	var further []string
 	for _, e := range v.Effects {
-		if e.Result != verdict.Worse {
-			continue
-		}
-		factor := 1 + e.Change
-		switch e.Metric.Name {
-		case verdict.Drops:
-			drops += e.Change * (rate("delivered") + rate("drops"))
-		case verdict.QueueWait:
-			further = append(further, fmt.Sprintf("queued.10s < %.0f", headroom(rate("queued")+e.Change*rate("delivered"), 100)))
-		case verdict.CPUPerMessage:
-			further = append(further, fmt.Sprintf("cpu.10s < %.0f%%", headroom(now["cpu.10s"]*factor, 10)))
-		case verdict.MemoryPerConn:
-			further = append(further, fmt.Sprintf("memory.bytes < %.0fMB", headroom(now["memory.bytes"]*factor/1e6, 100)))
-		case verdict.DeliverP50:
-			further = append(further, "wait.p50 < "+seconds(max(now["wait.p50"], e.Treatment)))
-		case verdict.DeliverP99:
-			further = append(further, "wait.p99 < "+seconds(max(now["wait.p99"], e.Treatment)))
+		switch {
+		case e.Result != verdict.Worse:
+		case e.Metric.Name == verdict.CPUPerMessage:
+			guard += fmt.Sprintf(" && cpu.10s < %.0f%%", headroom(now["cpu.10s"]*(1+e.Change), 10))
+		case e.Metric.Name == verdict.MemoryPerConn:
+			guard += fmt.Sprintf(" && memory.bytes < %.0fMB", headroom(now["memory.bytes"]*(1+e.Change)/1e6, 100))
 		}
 	}
-	always := fmt.Sprintf("drops.10s < %.0f/s && closed.10s < %.0f/s", headroom(drops, 5), headroom(rate("closed"), 5))
-	return strings.Join(append([]string{always}, further...), " && ")
+	return guard
 }
 
 // headroom doubles a value, and rounds it up to one significant digit. The result is at least least.

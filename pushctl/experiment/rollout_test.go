@@ -7,6 +7,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/guard"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushctl/experiment/drive"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/report"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/verdict"
 )
@@ -27,7 +28,7 @@ func TestExperimentStopsWhenTheVerdictIsCertain(t *testing.T) {
 	const command = "pushctl knob set gc.percent 400 --plan 1,10%,all --guard 'drops.10s < 5/s && closed.10s < 5/s'"
 	f(30e-6, 0, verdict.Fail, "")
 	f(3e-6, 0, verdict.Pass, command)
-	f(3e-6, 0.1, verdict.Fail, command) // a trade-off
+	f(3e-6, 0.1, verdict.Fail, "") // a loss is no trade-off
 }
 
 func TestSweepRunsSideBySide(t *testing.T) {
@@ -35,6 +36,7 @@ func TestSweepRunsSideBySide(t *testing.T) {
 		p := newPair(t)
 		control, second := p.withControl(true), newFakeNode("tried-2")
 		second.conns, second.cost = 0, func(*fakeNode) float64 { return 3e-6 }
+		p.o.Amplify = 20 // to the whole traffic
 		p.o.More = []Shadow{{Node: second, Driver: newFakeDriver(), Temporary: true}}
 		p.o.Set, p.o.Sweep = nil, []Setting{{"conns.max", "500"}, {"conns.max", "2000"}}
 		r := p.run(t.Context())
@@ -44,11 +46,10 @@ func TestSweepRunsSideBySide(t *testing.T) {
 	})
 }
 
-func TestGuardAllowsWhatTheExperimentPredicts(t *testing.T) {
-	now := map[string]float64{"drops.10s": 20, "delivered.10s": 180, "closed.100s": 40, "cpu.10s": 12, "memory.bytes": 3e8, "wait.p99": 0.004}
-	f := func(metric string, change, treatment float64, want string) {
+func TestGuardAllowsALittleMoreThanProductionHas(t *testing.T) {
+	f := func(now map[string]float64, worse, want string) {
 		t.Helper()
-		e := verdict.Effect{Metric: verdict.Metric{Name: metric}, Result: verdict.Worse, Change: change, Treatment: treatment}
+		e := verdict.Effect{Metric: verdict.Metric{Name: worse}, Result: verdict.Worse, Change: 0.5}
 		got := guardFor(&verdict.Verdict{Effects: []verdict.Effect{e}}, now)
 		expr, err := guard.Parse(got)
 		if err == nil {
@@ -58,13 +59,34 @@ func TestGuardAllowsWhatTheExperimentPredicts(t *testing.T) {
 			t.Errorf("got %q, %v; want %q", got, err, want)
 		}
 	}
-	const usual = "drops.10s < 40/s && closed.10s < 80/s"
-	f(verdict.Drops, 0.1, 0, "drops.10s < 80/s && closed.10s < 80/s")
-	f(verdict.CPUPerMessage, 0.5, 0, usual+" && cpu.10s < 40%")
-	f(verdict.MemoryPerConn, 0.5, 0, usual+" && memory.bytes < 900MB")
-	f(verdict.QueueWait, 2, 0, usual+" && queued.10s < 800")
-	f(verdict.DeliverP50, 400, 0.021, usual+" && wait.p50 < 50ms")
-	f(verdict.DeliverP99, 1, 0.002, usual+" && wait.p99 < 8ms")
+	healthy := map[string]float64{"unserved": 0, "cpu.10s": 12, "memory.bytes": 3e8}
+	const usual = "unserved < 1% && lost.10s < 1%"
+	f(healthy, "", usual)
+	f(healthy, verdict.CPUPerMessage, usual+" && cpu.10s < 40%")
+	f(healthy, verdict.MemoryPerConn, usual+" && memory.bytes < 900MB")
+	f(map[string]float64{"unserved": 4, "lost.10s": 2, "lost.100s": 10}, "", "unserved < 6% && lost.10s < 13%")
+	f(map[string]float64{"drops.10s": 20, "closed.100s": 40}, "", "drops.10s < 40/s && closed.10s < 80/s")
+}
+
+func TestLossThatOnlyClientsSeeFailsTheExperiment(t *testing.T) {
+	f := func(counts drive.Counts, received uint64, want string) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			p := newPair(t)
+			p.withControl(true)
+			p.shadow.cost = func(*fakeNode) float64 { return 3e-6 }
+			p.driver.counts, p.driver.received = counts, received
+			r := p.run(t.Context())
+			if r.Result != verdict.Fail || r.Why != want || r.Stopped != nil || r.Rollout != "" {
+				t.Errorf("%s: %s; stopped %+v, roll out %q", r.Result, r.Why, r.Stopped, r.Rollout)
+			}
+		})
+	}
+	f(drive.Counts{Failed: 50}, 0, "clients lose 100 % of their messages: their connections are refused")
+	f(drive.Counts{Open: 10}, 200, "clients lose 80.0 % of their messages")
+	f(drive.Counts{Open: 50, Lost: 9}, 900, "clients lose 10.0 % of their messages: their connections are closed")
+	f(drive.Counts{Open: 50, Dropped: map[string]map[string]uint64{"publish": {drive.DropRefused: 99}}}, 500,
+		"clients lose 50.0 % of their messages: publishes are refused")
 }
 
 func TestRolloutWithoutKeepers(t *testing.T) {

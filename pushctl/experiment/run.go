@@ -22,6 +22,7 @@ type Options struct {
 	Control    *Shadow  // fed with the same at the same time, and left as it is
 	More       []Shadow // with Control and Sweep: the shadows of the second and later values
 	Query      pushdapi.TeeQuery
+	Amplify    int // of the drivers; 0 is 1
 	Plan       Plan
 	Set        []Setting     // tried together
 	Sweep      []Setting     // each by itself, on top of Set; none: one trial

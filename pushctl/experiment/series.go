@@ -12,7 +12,7 @@ type amount struct{ num, den float64 }
 // ofReadings are the metrics that two readings in a row tell.
 func ofReadings() map[string]func(a, b *reading) amount {
 	return map[string]func(a, b *reading) amount{
-		verdict.CPUPerMessage: func(a, b *reading) amount { return amount{b.cpu - a.cpu, b.delivered - a.delivered} },
+		verdict.CPUPerMessage: func(a, b *reading) amount { return amount{b.cpu - a.cpu, b.offeredSince(a)} },
 		verdict.MemoryPerConn: func(_, b *reading) amount {
 			if b.conns == 0 {
 				return amount{num: math.NaN()}
@@ -20,11 +20,8 @@ func ofReadings() map[string]func(a, b *reading) amount {
 			// Of PSS a node has less if another on its machine runs the same program.
 			return amount{b.own, b.conns}
 		},
-		verdict.QueueWait: func(a, b *reading) amount { return amount{b.queued * (b.at - a.at), b.delivered - a.delivered} },
-		verdict.Drops: func(a, b *reading) amount {
-			dropped := b.dropped - a.dropped
-			return amount{dropped, dropped + b.delivered - a.delivered}
-		},
+		verdict.QueueWait:   func(a, b *reading) amount { return amount{b.queued * (b.at - a.at), b.delivered - a.delivered} },
+		verdict.Drops:       func(a, b *reading) amount { return amount{b.lost - a.lost, b.offeredSince(a)} },
 		verdict.Connections: func(_, b *reading) amount { return amount{num: b.conns - b.polls} },
 		queuedSeries:        func(_, b *reading) amount { return amount{num: b.queued} },
 		verdict.GCPause: func(a, b *reading) amount {
@@ -34,7 +31,7 @@ func ofReadings() map[string]func(a, b *reading) amount {
 			return amount{b.paused - a.paused, b.cycles - a.cycles}
 		},
 		verdict.WouldWait:      func(a, b *reading) amount { return amount{b.wouldWait - a.wouldWait, b.writes - a.writes} },
-		verdict.SwitchesPerMsg: func(a, b *reading) amount { return amount{b.switches - a.switches, b.delivered - a.delivered} },
+		verdict.SwitchesPerMsg: func(a, b *reading) amount { return amount{b.switches - a.switches, b.offeredSince(a)} },
 	}
 }
 
@@ -56,7 +53,11 @@ type timed struct {
 }
 
 // amounts lists the seconds of a metric on one side.
-func amounts(metric string, readings []reading, rows []row) (out []timed) {
+func (e *experiment) amounts(s *side, metric string) (out []timed) {
+	if count := ofReceipts()[metric]; count != nil {
+		return e.receipts(s, count)
+	}
+	readings, rows := s.all()
 	if f := ofReadings()[metric]; f != nil {
 		for i := 1; i < len(readings); i++ {
 			if a, b := &readings[i-1], &readings[i]; b.follows(a) {
@@ -87,9 +88,8 @@ func (a amount) ratio() float64 {
 const queuedSeries = "queued"
 
 // points is a metric on one side, in seconds since begin.
-func (s *side) points(metric string, begin float64) (out []verdict.Point) {
-	readings, rows := s.all()
-	for _, t := range amounts(metric, readings, rows) {
+func (e *experiment) points(s *side, metric string, begin float64) (out []verdict.Point) {
+	for _, t := range e.amounts(s, metric) {
 		out = append(out, verdict.Point{At: t.at - begin, Num: t.num, Den: t.den})
 	}
 	return out

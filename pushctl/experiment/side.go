@@ -19,9 +19,10 @@ const (
 
 // side is one node of an experiment: what it said of each second.
 type side struct {
-	node  Node
-	knobs *knobs    // nil for production
-	begin time.Time // what at of readings and rows counts from
+	node   Node
+	driver Driver    // nil for production
+	knobs  *knobs    // nil for production
+	begin  time.Time // what at of readings and rows counts from
 
 	mu       sync.Mutex
 	readings []reading

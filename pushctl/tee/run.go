@@ -12,6 +12,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/pushfleet/pushfleet/internal/teewire"
 	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/pushctl/app"
@@ -19,7 +21,6 @@ import (
 	tee "github.com/pushfleet/pushfleet/pushctl/experiment/report"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/verdict"
 	"github.com/pushfleet/pushfleet/pushctl/table"
-	"github.com/urfave/cli/v2"
 )
 
 // teeFor is the default time limit of an experiment.
@@ -29,7 +30,7 @@ func teeRunCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "run", Usage: "try a setting on mirrored traffic, and get a verdict",
 		UsageText: "pushctl tee run --from ADDR --set KNOB=VALUE [--to ADDR]\npushctl tee run --from ADDR --sweep KNOB=VALUE,VALUE\npushctl tee run --from ADDR --to NEW --control OLD",
-		Description: `This command starts two temporary shadows (test nodes) on this machine with the production node's knobs, changes the setting on one of them, and sends both the same mirrored traffic. It stops when the verdict is certain, usually after a minute, and prints the command that rolls the change out. At most 1 in 100 experiments reports a difference that does not exist. Without --sample, it mirrors 5 % of the users, or about 200 connections if that is more.
+		Description: `This command starts two temporary shadows (test nodes) on this machine with the production node's knobs, changes the setting on one of them, and sends both the same mirrored traffic. It compares the messages that the mirrored clients receive, and then the costs. It stops when the verdict is certain, usually within a minute, and prints the command that rolls the change out unless clients are served worse. A knob that a shadow cannot exercise never passes. Without --sample, it mirrors 5 % of the users, or about 200 connections if that is more.
 
 With --to, it uses your own shadow, which alternates between the old and the new value. Queues carry over between such windows, so a queue setting is compared with a temporary control instead. With --to and --control, two shadows of yours run side by side, for example with different builds. Your shadows get their knobs back at the end. If pushctl is killed, run "pushctl tee stop" to restore them.
 
@@ -86,7 +87,7 @@ func (t *teeing) runOnShadows(o experiment.Options) (*tee.Report, error) {
 	if err != nil {
 		return nil, err
 	}
-	o.Production = from
+	o.Production, o.Amplify = from, t.c.Int("amplify")
 	err = t.widenSample(&o, from)
 	if err == nil && t.c.String("to") != "" {
 		err = t.addNamedShadows(&o, from)

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/golang-jwt/jwt/v5"
+	"github.com/urfave/cli/v2"
+
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/internal/teewire"
@@ -22,7 +24,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushctl/experiment/drive"
 	tee "github.com/pushfleet/pushfleet/pushctl/experiment/report"
 	"github.com/pushfleet/pushfleet/pushctl/table"
-	"github.com/urfave/cli/v2"
 )
 
 // teeing is a tee command being obeyed.
@@ -169,7 +170,7 @@ func (t *teeing) span(flag string, def time.Duration) time.Duration {
 
 // addNamedShadows adds the shadows of --to and --control to o.
 func (t *teeing) addNamedShadows(o *experiment.Options, from *pushdapi.Client) error {
-	to, d, err := t.shadow("to", "clients", from, drive.Options{})
+	to, d, err := t.shadow("to", "clients", from, drive.Options{Receipts: !o.Mirror})
 	if err != nil {
 		return err
 	}
@@ -177,7 +178,7 @@ func (t *teeing) addNamedShadows(o *experiment.Options, from *pushdapi.Client) e
 	if t.c.String("control") == "" {
 		return nil
 	}
-	control, d, err := t.shadow("control", "control-clients", from, drive.Options{})
+	control, d, err := t.shadow("control", "control-clients", from, drive.Options{Receipts: !o.Mirror})
 	if err != nil {
 		return err
 	}

@@ -63,7 +63,7 @@ func (t *teeing) startShadows(o *experiment.Options, from *pushdapi.Client) (*te
 	var shadows []experiment.Shadow
 	for _, socket := range group.Sockets {
 		node := pushdapi.New(socket, pushdapi.Options{Timeout: t.Timeout})
-		d, err := drive.New(drive.Options{Shadow: node, Production: from, Amplify: amplify})
+		d, err := drive.New(drive.Options{Shadow: node, Production: from, Amplify: amplify, Receipts: true, ResumeGroups: len(specs) > 1})
 		if err != nil {
 			group.Close()
 			return nil, err
@@ -116,7 +116,7 @@ func (t *teeing) announce(group *temporary.Group, production, addr string) {
 		units.Plural(len(group.Sockets), "shadow"), production, units.Plural(group.Cores, "core"), units.Bytes(group.Memory))
 	newTeeScreen(t.Options).line(table.Safe(text))
 	if len(group.Sockets) == 1 {
-		t.notes = append(t.notes, "one shadow cannot show how queues build up, so a temporary control runs here, and only queues, drops and connections are compared")
+		t.notes = append(t.notes, "one shadow cannot show how queues build up, so a temporary control runs here, and only messages, queues and connections are compared")
 	}
 	place := t.versions[addr].Place
 	if place != nil && place.SameHost(pushdapi.Here()) {

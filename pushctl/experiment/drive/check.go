@@ -175,6 +175,9 @@ func (d *Driver) makeSwarm() (err error) {
 	o := swarm.Options{Target: d.target, Manual: true, Conns: d.opts.ConnsMax, Hooks: swarm.Hooks{
 		Open: d.opened, Closed: d.closed, Failed: d.failed,
 	}}
+	if d.opts.Receipts {
+		o.Hooks.Message = func(slot int, frame []byte) { d.receipts.read(slot, frame, time.Now()) }
+	}
 	if d.secure {
 		// The certificate is not checked: it names production's host, not the shadow's address.
 		o.TLS = &tls.Config{InsecureSkipVerify: true}

@@ -137,6 +137,10 @@ func (d *Driver) dial(c *mirrored, o *teewire.Open, number int) error {
 		return errors.New("no free connection slot is left")
 	}
 	r.Last = last
+	if o.Resume && d.opts.ResumeGroups {
+		r.Query += d.receipts.subscribe(n, r.Groups, last)
+		r.Groups = nil
+	}
 	if err := d.swarm.Dial(int(n), r); err != nil {
 		d.free = append(d.free, n)
 		return err

@@ -36,6 +36,13 @@ type Options struct {
 	// message are spread over time, and ConnsMax defaults to a million. See Driver.StartMessages and Driver.Timing.
 	Measure bool
 
+	// Receipts has the clients count their messages; see Driver.Receipts. Messages then carry a stamp, which adds up
+	// to 20 bytes unless it replaces redacted data.
+	Receipts bool
+
+	// ResumeGroups has clients that resume also resume their groups. It needs Receipts and no Token.
+	ResumeGroups bool
+
 	// Token makes a JWT with the first user as its subject, the others as its
 	// logins, and the groups; nil: the shadow asks for none.
 	Token func(users, groups []string) string

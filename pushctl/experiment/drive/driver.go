@@ -48,6 +48,8 @@ type Driver struct {
 	swarm    *swarm.Swarm
 	between  uint32 // bytes that the buffers between the shadow and a client that does not read take
 
+	receipts receipts
+
 	wake chan struct{} // for replay: something has changed
 	room chan struct{} // for read: the queue has shrunk
 
@@ -84,6 +86,11 @@ type clock struct {
 // due is when something of that time is replayed, in ns since Driver.base.
 func (c *clock) due(at int64) int64 {
 	return c.here + int64(float64(at-c.node)/c.speed) + int64(c.delay)
+}
+
+// elapsed is how long after the first record something of that time is replayed.
+func (c *clock) elapsed(at int64) time.Duration {
+	return time.Duration(max(c.due(at)-c.due(c.node), 0))
 }
 
 // until is the node's time up to which records are due now.
@@ -260,6 +267,7 @@ func (d *Driver) took(ctx context.Context, r *teewire.Reader, k teewire.Kind, at
 	d.books.read[k]++
 	if !d.clock.set {
 		d.clock.set, d.clock.node, d.clock.here = true, at, d.now()
+		d.receipts.start(d.wall(at))
 	}
 	switch k {
 	case teewire.KindHead:

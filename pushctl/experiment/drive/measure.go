@@ -74,7 +74,7 @@ func (d *Driver) publishDue() time.Duration {
 			continue
 		}
 		d.books.late.Record(late)
-		s.data = appendStamped(s.data[:0], c.message.Data, s.clock.Now())
+		s.data = appendStamped(s.data[:0], c.message.Data, swarmKey, s.clock.Now())
 		stamped := *c.message
 		stamped.Data = s.data
 		sender.out = append(appendMessage(sender.out, &stamped, c.sent), '\n')
@@ -88,11 +88,15 @@ func (d *Driver) publishDue() time.Duration {
 	return math.MaxInt64
 }
 
-// appendStamped wraps data in an object with the time stamp that a swarm reads. Redacted data is shortened, so
+// swarmKey names the time stamp that a swarm reads.
+const swarmKey = "t"
+
+// appendStamped wraps data in an object with a time stamp. Redacted data is shortened, so
 // that the message keeps its size. Other data grows by up to 30 bytes.
-func appendStamped(b, data []byte, now int64) []byte {
+func appendStamped(b, data []byte, key string, now int64) []byte {
 	start := len(b)
-	b = strconv.AppendInt(append(b, `{"t":`...), now, 10)
+	b = append(append(append(b, `{"`...), key...), `":`...)
+	b = strconv.AppendInt(b, now, 10)
 	b = append(b, `,"d":`...)
 	if bytes.HasPrefix(data, []byte(`"x`)) {
 		added := len(b) - start + len("}")

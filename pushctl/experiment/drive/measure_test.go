@@ -12,7 +12,7 @@ import (
 func TestStampKeepsTheSizeOfRedactedData(t *testing.T) {
 	f := func(data, want string) {
 		t.Helper()
-		if got := string(appendStamped(nil, []byte(data), 7)); got != want {
+		if got := string(appendStamped(nil, []byte(data), swarmKey, 7)); got != want {
 			t.Errorf("%s: got %s, want %s", data, got, want)
 		}
 	}

@@ -60,6 +60,9 @@ func newSender(d *Driver) *sender {
 func (d *Driver) publish(rec *record) {
 	p := rec.body.(*teewire.Publish)
 	p.ID = freshID(p.ID, d.idSuffix)
+	if d.opts.Receipts {
+		p.Data = appendStamped(nil, p.Data, receiptKey, d.clock.elapsed(rec.at).Milliseconds())
+	}
 	s := d.messages
 	switch {
 	case d.opts.Measure && !d.spreader.started:
@@ -70,7 +73,7 @@ func (d *Driver) publish(rec *record) {
 		d.leaveOut(rec, dropLost)
 	case p.User == "" && p.Group == "":
 		if d.opts.Measure {
-			p.Data = appendStamped(nil, p.Data, d.spreader.clock.Now())
+			p.Data = appendStamped(nil, p.Data, swarmKey, d.spreader.clock.Now())
 		}
 		s.everybody(rec, p)
 	case len(s.out) > outBytes || len(s.sent) >= outRecords:

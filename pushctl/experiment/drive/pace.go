@@ -6,6 +6,9 @@ import "math"
 // held production up may be read here too; it was held up as long as anything
 // waited there.
 func (d *Driver) out(rec *record) {
+	if d.opts.Receipts {
+		d.receipts.expect(d.clock.elapsed(rec.at), uint64(rec.frames)*uint64(d.opts.Amplify))
+	}
 	c, w := d.known(rec.conn)
 	if c == nil {
 		if over := d.conns[rec.conn]; over != nil && over.why == notDropped {

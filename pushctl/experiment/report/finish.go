@@ -76,7 +76,8 @@ func (r *Report) Best() int {
 	return best
 }
 
-// Recommended is the trial to roll out, or nil. A trade-off qualifies, because only the operator can weigh it.
+// Recommended is the trial to roll out, or nil. A trade-off between costs qualifies, because only the operator can
+// weigh it. Harm to clients is never a trade-off.
 func (r *Report) Recommended() *Trial {
 	best := r.Best()
 	if len(r.Trials) == 1 && (r.Result == verdict.Pass || r.isTradeOff()) {
@@ -97,7 +98,8 @@ func (r *Report) conclusion() string {
 		heading = "TRADE-OFF"
 	}
 	text := heading + " after " + length(r.length("aa")+r.length("ab")) + ": " + r.Why
-	if r.Result == verdict.Inconclusive && r.Stopped == nil && r.Settings.Method != "" {
+	unexercised := slices.ContainsFunc(r.Trials, func(t Trial) bool { return t.Verdict.Unexercised })
+	if r.Result == verdict.Inconclusive && r.Stopped == nil && r.Settings.Method != "" && !unexercised {
 		text += "; try a longer --for"
 		if r.Settings.Sample < 100 {
 			text += " or a larger --sample"

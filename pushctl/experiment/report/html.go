@@ -47,7 +47,11 @@ func (r *Report) effectTable(title string, effects []verdict.Effect) chart.Table
 		for _, cell := range effectRow(e) {
 			row = append(row, cell.S)
 		}
-		t.Rows = append(t.Rows, append(row, chance(e.P), units.Count(e.Windows)))
+		p := chance(e.P)
+		if e.Owed > 0 {
+			p = units.Dash
+		}
+		t.Rows = append(t.Rows, append(row, p, units.Count(e.Windows)))
 	}
 	t.Notes = append(grouped(silent), "Verdicts in parentheses do not affect the result. The p-values are adjusted for testing all metrics together.")
 	return t

@@ -17,6 +17,7 @@ import (
 	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/pushfleet/pushfleet/pushctl/experiment/verdict"
+	"github.com/pushfleet/pushfleet/pushctl/table"
 )
 
 func html(t *testing.T, r *Report) string {
@@ -31,10 +32,10 @@ func html(t *testing.T, r *Report) string {
 func TestHTML(t *testing.T) {
 	s := html(t, sample(better()))
 	for _, want := range []string{
-		"PASS after 10m: better in cpu per message (−",
-		"<td>cpu per message</td><td>9.",
+		"PASS after 10m: clients are served no worse; better in cpu per offered (−",
+		"<td>cpu per offered</td><td>9.",
 		"A/A: nothing changed",
-		`aria-label="cpu per message over time"`,
+		`aria-label="cpu per offered over time"`,
 		"300 to 304 s</td><td>torn",
 		"9.78 µs before, 9.81 µs with the tee (&#43;0.31 %)",
 		"<td>out</td><td>1,240,000</td><td>1,239,950</td><td>50</td><td>torn 30, late 20</td>",
@@ -111,7 +112,7 @@ func TestJSON(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	notStored := cmpopts.IgnoreFields(verdict.Metric{}, "Slack", "Gauge", "Level", "Exact")
+	notStored := cmpopts.IgnoreFields(verdict.Metric{}, "Slack", "Gauge", "Level", "Exact", "Stalls", "PerOffered")
 	if diff := cmp.Diff(r, got, cmpopts.EquateNaNs(), cmpopts.EquateEmpty(), notStored); diff != "" {
 		t.Errorf("(-wrote +read):\n%s", diff)
 	}
@@ -136,7 +137,7 @@ func TestReportOfAnEarlierRelease(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, shown := range []string{text(t, r), html(t, r)} {
+	for _, shown := range []string{strings.Join(r.Lines(0, table.Style{}), "\n"), html(t, r)} {
 		if !strings.Contains(shown, "95 %") || !strings.Contains(shown, "deliver p50") || !strings.Contains(shown, "×100") {
 			t.Errorf("%.3000s", shown)
 		}

@@ -33,6 +33,8 @@ func level(name string) (v, noise float64) {
 		return 0.002, 0.2
 	case verdict.Drops:
 		return 0, 0
+	case verdict.Received, verdict.Timely:
+		return 1, 0
 	case verdict.Connections:
 		return 2410, 0
 	case verdict.GCPause:
@@ -104,7 +106,7 @@ func sample(trials ...map[string]float64) *Report {
 			}
 			v, noise := level(m.Name)
 			common := 1 + 0.2*math.Sin(float64(s)/50)
-			if m.Name == verdict.Connections {
+			if m.Name == verdict.Connections || m.Messages {
 				common = 1
 			}
 			make1 := func(by float64) verdict.Point {

@@ -3,6 +3,7 @@ package report
 import (
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 
@@ -181,26 +182,43 @@ func (r *Report) cost() string {
 	return "production overhead: " + strings.Join(parts, ", ")
 }
 
-// effectLines are the table of a verdict, and why some of it says nothing.
+// effectLines are the table of a verdict. Unless width is 0, unsure metrics share one line, and metrics that only
+// explain appear only if they differ.
 func (r *Report) effectLines(v *verdict.Verdict, width int, st table.Style) []string {
+	wide := width == 0
 	g := table.Grid{Columns: []table.Column{{Head: ""}, {Head: "production", Right: true, Wide: true},
-		{Head: "control", Right: true}, {Head: "tried", Right: true}, {Head: "change", Right: true},
-		{Head: r.confidence(), Right: true}, {Head: "verdict"}, {Head: "detectable", Right: true, Wide: true}}}
+		{Head: "control", Right: true}, {Head: "tried", Right: true}, {Head: "change", Right: true, Wide: true},
+		{Head: r.confidence(), Right: true, Wide: true}, {Head: "verdict"}, {Head: "detectable", Right: true, Wide: true}}}
 	seen, why := measured(v.Effects)
-	for _, e := range seen {
-		if e.Metric.Watch && width > 0 && e.Result != verdict.Better && e.Result != verdict.Worse {
-			continue
+	var unsure []string
+	why = slices.DeleteFunc(why, func(line string) bool {
+		title, early := strings.CutSuffix(line, ": "+verdict.TooFewWindows)
+		if early && !wide {
+			unsure = append(unsure, title)
 		}
-		g.Rows = append(g.Rows, effectRow(e))
-		if e.Why != "" && !e.Metric.Watch {
-			why = append(why, e.Metric.Title+": "+e.Why)
+		return early && !wide
+	})
+	for _, e := range seen {
+		differs := e.Result == verdict.Better || e.Result == verdict.Worse
+		switch {
+		case wide, differs, e.Metric.Messages, e.Result == verdict.Equal && !e.Metric.Watch:
+			g.Rows = append(g.Rows, effectRow(e))
+			if e.Why != "" && !e.Metric.Watch {
+				why = append(why, e.Metric.Title+": "+e.Why)
+			}
+		case !e.Metric.Watch:
+			unsure = append(unsure, e.Metric.Title)
 		}
 	}
 	var out []string
 	if len(g.Rows) > 0 {
 		out = g.Lines(width, st)
 	}
-	for _, s := range grouped(why) {
+	notes := grouped(why)
+	if len(unsure) > 0 {
+		notes = append(notes, "unsure: "+strings.Join(unsure, ", ")+" (-o wide)")
+	}
+	for _, s := range notes {
 		out = append(out, table.Wrap(table.Safe(s), "  ", table.Columns)...)
 	}
 	return out
@@ -214,22 +232,33 @@ func (r *Report) confidence() string {
 	return percent(100 * (1 - r.Settings.Alpha))
 }
 
-// measured returns the effects that have enough windows, the deciding effects first. silent explains the deciding
-// effects that do not.
+// measured returns the effects that have enough windows, in the order of rank. silent explains the deciding effects
+// that do not.
 func measured(all []verdict.Effect) (seen []*verdict.Effect, silent []string) {
-	for _, watch := range []bool{false, true} {
-		for i := range all {
-			e := &all[i]
-			switch {
-			case e.Metric.Watch != watch:
-			case e.Windows > 1:
-				seen = append(seen, e)
-			case !watch:
-				silent = append(silent, e.Metric.Title+": "+e.Why)
-			}
+	for i := range all {
+		e := &all[i]
+		switch {
+		case e.Windows > 1:
+			seen = append(seen, e)
+		case !e.Metric.Watch:
+			silent = append(silent, e.Metric.Title+": "+e.Why)
 		}
 	}
+	slices.SortStableFunc(seen, func(a, b *verdict.Effect) int { return rank(&a.Metric) - rank(&b.Metric) })
 	return seen, silent
+}
+
+// rank puts what the clients received first, then their losses, the costs, and the metrics that only explain.
+func rank(m *verdict.Metric) int {
+	switch {
+	case m.Messages && m.Better > 0:
+		return 0
+	case m.Messages:
+		return 1
+	case !m.Watch:
+		return 2
+	}
+	return 3
 }
 
 func effectRow(e *verdict.Effect) []table.Text {
@@ -242,8 +271,23 @@ func effectRow(e *verdict.Effect) []table.Text {
 		name = table.Faint
 	}
 	level := func(v float64) table.Text { return table.Text{S: e.Metric.Value(v)} }
-	return []table.Text{{S: table.Safe(e.Metric.Title), Mark: name}, level(e.Production), level(e.Control), level(e.Treatment),
-		{S: e.Signed(e.Change)}, {S: e.Interval(), Mark: table.Faint}, {S: word(e), Mark: look(e).mark}, {S: seen, Mark: table.Faint}}
+	production, interval := level(e.Production), e.Interval()
+	if e.Owed > 0 {
+		production, interval = table.Text{S: units.Dash}, "exact"
+	}
+	return []table.Text{{S: table.Safe(e.Metric.Title), Mark: name}, production, level(e.Control), level(e.Treatment),
+		{S: e.Signed(e.Change)}, {S: interval, Mark: table.Faint}, {S: word(e) + size(e), Mark: look(e).mark}, {S: seen, Mark: table.Faint}}
+}
+
+// size says by how much a metric is better or worse.
+func size(e *verdict.Effect) string {
+	switch {
+	case e.Result != verdict.Better && e.Result != verdict.Worse:
+		return ""
+	case e.Result == verdict.Worse && e.Owed > 0 && e.Metric.Name != verdict.Timely:
+		return ": " + units.Count(int64(math.Abs(e.Difference))) + " of " + units.Count(int64(e.Owed)) + " messages lost"
+	}
+	return ": " + e.Signed(e.Change)
 }
 
 // word is the result; in parentheses where it has no say.

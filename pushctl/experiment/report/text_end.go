@@ -157,6 +157,12 @@ func (r *Report) sweepShown() []int {
 			rest = append(rest, k)
 		}
 	}
+	byRank := func(a, b int) int {
+		effects := r.Trials[0].Verdict.Effects
+		return rank(&effects[a].Metric) - rank(&effects[b].Metric)
+	}
+	slices.SortStableFunc(differ, byRank)
+	slices.SortStableFunc(rest, byRank)
 	shown := append(differ, rest...)
 	return shown[:min(len(shown), sweepMetrics)]
 }

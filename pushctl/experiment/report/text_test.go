@@ -74,7 +74,7 @@ func TestTextOfWhatWentWrong(t *testing.T) {
 		"stopped after 5m30s (production_cpu): production took 4.1 % more CPU",
 		"NOT RESTORED: gc.percent on gw-shadow",
 		"gw-shadow was not started with --shadow",
-		"FAIL after 10m: worse in cpu per message",
+		"FAIL after 10m: clients lose a further 1.0 % of their messages",
 	} {
 		if !strings.Contains(s, want) {
 			t.Errorf("no %q in\n%s", want, s)
@@ -113,13 +113,23 @@ func TestTextIsSafe(t *testing.T) {
 }
 
 func TestTradeOffIsNamed(t *testing.T) {
-	r := sample(map[string]float64{verdict.CPUPerMessage: -0.2, verdict.Drops: 0.01})
-	if s := text(t, r); !strings.Contains(s, "TRADE-OFF after 10m: better in cpu per message") || r.Result != verdict.Fail || r.Recommended() == nil {
+	r := sample(map[string]float64{verdict.CPUPerMessage: -0.2, verdict.MemoryPerConn: 0.5})
+	if s := text(t, r); !strings.Contains(s, "TRADE-OFF after 10m: better in cpu per offered") || r.Result != verdict.Fail || r.Recommended() == nil {
 		t.Errorf("%s: %s", r.Result, s)
 	}
 	r.Stopped = &Stop{Reason: "interrupted"}
 	if r.Recommended() != nil || sample(worse()).Recommended() != nil {
 		t.Error("an unfinished or failed experiment recommends a rollout")
+	}
+}
+
+func TestLossLeadsTheReport(t *testing.T) {
+	r := sample(map[string]float64{verdict.DeliverP50: -0.5, verdict.Received: -0.21, verdict.Timely: -0.21})
+	e := &r.Trials[0].Verdict.Effects[len(verdict.Metrics())-2]
+	e.Owed, e.Difference = 6868, -1448
+	golden(t, "loss.txt", text(t, r))
+	if r.Recommended() != nil {
+		t.Error("a loss is recommended")
 	}
 }
 

@@ -45,12 +45,14 @@ func judge(in *Input, weights float64) Verdict {
 		same, sample := c.effect(PhaseAA)
 		if same.Windows > 1 {
 			v.AA = append(v.AA, same)
+		}
+		if sample.N > 1 {
 			e.Noise = c.natural(2 * sample.Error())
 		}
 		v.Effects = append(v.Effects, e)
 	}
-	v.conclude(in.Method)
-	v.Certain = v.certain(queues.elapsed)
+	v.conclude(in)
+	v.Certain = v.certain(in, queues)
 	return v
 }
 
@@ -76,7 +78,10 @@ func (c *comparison) collect(phase Phase) (p paired) {
 			continue
 		}
 		control, denominator := c.value(c.Control, pair.Control)
-		treatment, _ := c.value(c.Shadow, pair.Treatment)
+		treatment, own := c.value(c.Shadow, pair.Treatment)
+		if c.PerOffered && c.in.Method != Alternating {
+			treatment += math.Log(own / denominator)
+		}
 		if !finite(control) || !finite(treatment) {
 			continue
 		}
@@ -109,18 +114,25 @@ func (c *comparison) value(points []Point, window Span) (value, denominator floa
 
 // means averages the points in a window. The results are NaN if it has none.
 func means(points []Point, window Span, exclude []Span) (num, den float64) {
+	sum, n := sums(points, window, exclude)
+	return sum.Num / n, sum.Den / n
+}
+
+// sums adds up the n known points in a window.
+func sums(points []Point, window Span, exclude []Span) (sum Point, n float64) {
 	first, _ := slices.BinarySearchFunc(points, window.From, func(p Point, at float64) int { return cmp.Compare(p.At, at) })
-	n := 0.0
 	for _, p := range points[first:] {
 		if p.At >= window.To {
 			break
 		}
 		excluded := slices.ContainsFunc(exclude, func(s Span) bool { return p.At >= s.From && p.At < s.To })
 		if finite(p.Num) && finite(p.Den) && !excluded {
-			num, den, n = num+p.Num, den+p.Den, n+1
+			sum.Num += p.Num
+			sum.Den += p.Den
+			n++
 		}
 	}
-	return num / n, den / n
+	return sum, n
 }
 
 func finite(v float64) bool { return math.Abs(v) < 1e100 }
@@ -131,10 +143,13 @@ func (c *comparison) effect(phase Phase) (Effect, stats.Sample) {
 		e.Why = "not compared, because the shadows are not alike"
 		return e, stats.Sample{}
 	}
+	if c.Messages && c.in.Method != Alternating {
+		return c.totals(phase), stats.Sample{}
+	}
 	p := c.collect(phase)
 	e.Windows = len(p.differences)
 	if e.Windows < 2 {
-		e.Why = "measured in too few windows"
+		e.Why = TooFewWindows
 		return e, stats.Sample{}
 	}
 	e.Control, e.Treatment, e.Production = c.level(p.control), c.level(p.treatment), c.level(p.production)
@@ -161,20 +176,38 @@ func (c *comparison) effect(phase Phase) (Effect, stats.Sample) {
 func (c *comparison) classify(e *Effect) {
 	switch {
 	case e.P <= Alpha && math.Abs(e.Change) >= c.least(e.Control):
-		e.Result = Worse
-		if (e.Change > 0) == (c.Better > 0) {
-			e.Result = Better
-		}
+		e.Result = c.direction(e.Change)
 	case e.Low <= -e.Threshold || e.High >= e.Threshold || e.Detectable == 0:
-	case (c.Level || c.Exact) && c.in.Method == Alternating && c.in.QueueKnob:
-		e.Why = "queues carry over between the windows of one shadow"
-	case c.Exact && c.in.QueueKnob && c.queues.missed:
-		e.Why = "production has slow clients, but the sample has none"
-	case (c.Level || c.Exact) && !c.queues.settled:
-		e.Why = "equal so far, but the queues have not settled"
 	default:
-		e.Result = Equal
+		e.Why = c.blindSpot()
+		if e.Why == "" {
+			e.Result = Equal
+		}
 	}
+}
+
+// direction says whether a change is for the better.
+func (m *Metric) direction(change float64) Result {
+	if (change > 0) == (m.Better > 0) {
+		return Better
+	}
+	return Worse
+}
+
+// blindSpot says why arms that measure the same may still differ, or returns "".
+func (c *comparison) blindSpot() string {
+	queues := c.Level || c.Exact
+	switch {
+	case queues && c.in.Method == Alternating && c.in.QueueKnob:
+		return "queues carry over between the windows of one shadow"
+	case c.Messages && c.in.LostConns > clearShare:
+		return "the shadow closed connections, which then miss the windows of both arms"
+	case c.Exact && c.in.QueueKnob && c.queues.missed:
+		return "production has slow clients, but the sample has none"
+	case (c.Level || c.Exact && c.in.QueueKnob) && !c.queues.settled:
+		return "equal so far, but the queues have not settled"
+	}
+	return ""
 }
 
 // level is the arithmetic mean of an absolute metric, and the geometric mean of a relative metric.

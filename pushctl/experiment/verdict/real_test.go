@@ -53,7 +53,7 @@ func TestMeasuredNoise(t *testing.T) {
 			if method == Alternating {
 				s.Control = s.Shadow
 			}
-			_, _, alarm := watch(Input{Method: method, Series: []Series{s}, Pairs: pairsOf(method, arms)})
+			_, _, alarm := watchUntil(Input{Method: method, Series: []Series{s}, Pairs: pairsOf(method, arms)}, failed)
 			if alarm {
 				found++
 			}

@@ -6,7 +6,8 @@ import "slices"
 const (
 	trendSeconds = 5.0  // the length of the two periods whose queues are compared
 	fillSeconds  = 30.0 // for the socket buffers of slow clients to fill; levels count from then at the latest
-	// decideSeconds is how long the other metrics get to show a benefit, once one metric is worse.
+	harmSeconds  = 20.0 // before harm to clients ends an experiment
+	// decideSeconds is how long costs get to show a benefit once one is worse, or to show harm before a pass.
 	decideSeconds = 60.0
 )
 
@@ -20,6 +21,7 @@ const (
 type settling struct {
 	elapsed    float64 // seconds since the treatment began
 	levelsFrom float64 // the time from which Level metrics count
+	measured   bool    // Level metrics have counted for some windows
 	settled    bool    // at the end of the last pair
 	missed     bool    // production has queues, but neither shadow ever had one
 }
@@ -41,7 +43,8 @@ func (in *Input) settling() settling {
 	for s.levelsFrom < begin+fillSeconds && (in.growing(s.levelsFrom) || in.productionHasBacklog(s.levelsFrom)) {
 		s.levelsFrom++
 	}
-	s.settled = end >= s.levelsFrom+2*trendSeconds && !in.growing(end)
+	s.measured = end >= s.levelsFrom+2*trendSeconds
+	s.settled = s.measured && !in.growing(end)
 	hasQueue := func(p Point) bool { return p.Num > growthMessages }
 	s.missed = in.productionHasBacklog(end) && !slices.ContainsFunc(in.Queued.Shadow, hasQueue) && !slices.ContainsFunc(in.Queued.Control, hasQueue)
 	return s

@@ -68,6 +68,8 @@ func (s simulation) input(seed uint64) Input {
 				p.Num, p.Den = queued[i], simulatedRate*math.Exp(own[i]/10)
 			case Drops:
 				p.Num, p.Den = dropped[i], simulatedRate*math.Exp(own[i]/10)
+			case Received, Timely:
+				p.Num, p.Den = simulatedRate, simulatedRate
 			case Connections:
 				p.Num = open[i]
 			case MemoryPerConn:
@@ -119,8 +121,15 @@ func pairsOf(method Method, arms []Arm) (pairs []Pair) {
 // watch evaluates after every pair until the verdict is certain. alarm reports whether any metric, even one that
 // does not decide, was ever better or worse.
 func watch(in Input) (v Verdict, seconds float64, alarm bool) {
+	return watchUntil(in, func(v *Verdict) bool { return v.Certain })
+}
+
+// failed lets an experiment go on after a pass, which gives a false alarm every chance.
+func failed(v *Verdict) bool { return v.Certain && v.Result == Fail }
+
+func watchUntil(in Input, done func(*Verdict) bool) (v Verdict, seconds float64, alarm bool) {
 	all := in.Pairs
-	for n := 1; n <= len(all) && !v.Certain; n++ {
+	for n := 1; n <= len(all) && !done(&v); n++ {
 		in.Pairs = all[:n]
 		v, seconds = Judge(in)[0], max(all[n-1].Control.To, all[n-1].Treatment.To)
 		alarm = alarm || slices.ContainsFunc(v.Effects, func(e Effect) bool { return e.Result == Better || e.Result == Worse })
@@ -135,7 +144,7 @@ func TestEarlyStoppingKeepsTheFalseAlarmRate(t *testing.T) {
 			t.Parallel()
 			alarms := 0
 			for seed := range uint64(runs) {
-				_, _, alarm := watch(s.input(seed))
+				_, _, alarm := watchUntil(s.input(seed), failed)
 				if alarm {
 					alarms++
 				}
@@ -168,8 +177,8 @@ func TestEffectsAreFoundEarly(t *testing.T) {
 		}
 	}
 	cpu := func(factor float64) map[string]float64 { return map[string]float64{CPUPerMessage: factor} }
-	f(simulation{method: SideBySide, seconds: 100, slow: 1, limit: 64}, 70, Fail, true)
-	f(simulation{method: QueuesOnly, seconds: 100, slow: 1, limit: 64}, 70, Fail, true)
+	f(simulation{method: SideBySide, seconds: 100, slow: 1, limit: 64}, 30, Fail, false)
+	f(simulation{method: QueuesOnly, seconds: 100, slow: 1, limit: 64}, 30, Fail, false)
 	f(simulation{method: SideBySide, seconds: 100, slow: 1, limit: 1024, factors: map[string]float64{DeliverP50: 400}}, 70, Fail, false)
 	f(simulation{method: SideBySide, seconds: 300, limit: 1024, factors: cpu(1.2)}, 300, Fail, false)
 	f(simulation{method: Alternating, seconds: 480, factors: cpu(1.2)}, 480, Fail, false)
@@ -193,6 +202,7 @@ func TestChangeAgreesWithItsColumns(t *testing.T) {
 // A longer queue changes nothing until the control's queue is full.
 func TestNothingIsEqualWhileQueuesGrow(t *testing.T) {
 	in := simulation{method: QueuesOnly, seconds: 40, slow: 1, limit: 4096}.input(1)
+	in.QueueKnob = true
 	v, _, _ := watch(in)
 	if v.Certain || v.Settled || v.Result != Inconclusive {
 		t.Errorf("%+v", v)

@@ -38,6 +38,9 @@ const (
 	Inconclusive Result = "inconclusive"
 )
 
+// TooFewWindows is the Why of an effect that needs more time.
+const TooFewWindows = "measured in too few windows"
+
 // Metric is something that is measured each second on each side.
 type Metric struct {
 	Name   string  `json:"name"` // stable word, such as cpu_per_message
@@ -61,6 +64,13 @@ type Metric struct {
 	Level bool `json:"-"`
 	// Exact marks a metric that follows from the traffic and the knobs, and not from the speed of the machine.
 	Exact bool `json:"-"`
+	// Messages marks a count of the clients' messages. Side by side, its exact totals are compared. A pass must rule
+	// out that it is worse.
+	Messages bool `json:"messages,omitempty" added:"6"`
+	// Stalls is the number of windows in which a stall of the machine may explain a difference in Messages.
+	Stalls int `json:"-"`
+	// PerOffered marks a cost per offered message. Side by side, both arms have the control's denominator.
+	PerOffered bool `json:"-"`
 	// Absolute compares differences instead of ratios: for what is often zero.
 	Absolute bool `json:"absolute,omitempty"`
 	// Weight is the metric's share of Alpha against that of the others: of two
@@ -119,6 +129,11 @@ type Input struct {
 	Pairs     []Pair // that are complete, in order
 	Exclude   []Span // do not count: torn, stalled
 	QueueKnob bool   // the treatment changes how queues fill
+
+	Unexercised string  // why the traffic cannot show that the treatment is harmless; empty if it can
+	Cause       string  // why the tried shadow's clients may be worse off
+	Unshared    float64 // share of the connections that were replayed on only one of two shadows
+	LostConns   float64 // share of the connections that an alternating shadow has refused or closed
 }
 
 // Effect is the judgement of one metric. Changes are relative (0.05 is 5 %),
@@ -138,6 +153,10 @@ type Effect struct {
 	Windows    int     `json:"windows"`    // that count, of each arm
 	Why        string  `json:"why,omitempty"`
 	Threshold  float64 `json:"threshold,omitempty"` // smallest change that matters
+
+	// Exact totals have no interval. They are shares of Owed messages, and differ by Difference messages.
+	Owed       float64 `json:"owed,omitempty" added:"6"`
+	Difference float64 `json:"difference,omitempty" added:"6"`
 }
 
 // Verdict is the judgement of an experiment.
@@ -148,7 +167,10 @@ type Verdict struct {
 	AA       []Effect `json:"aa"`       // the same of the A/A phase
 	AAClean  bool     `json:"aa_clean"` // there was an A/A phase, and it showed no difference
 	Excluded float64  `json:"excluded_seconds"`
-	TradeOff bool     `json:"trade_off,omitempty"` // Result is Fail, but another metric is better
+	TradeOff bool     `json:"trade_off,omitempty"` // Result is Fail because of a cost, but another metric is better
 	Settled  bool     `json:"settled,omitempty"`   // the queues have stopped growing
 	Certain  bool     `json:"certain,omitempty"`   // the experiment can stop
+
+	Harm        bool `json:"harm,omitempty" added:"6"`        // Result is Fail, because clients are served worse
+	Unexercised bool `json:"unexercised,omitempty" added:"6"` // a shadow cannot exercise a tried knob
 }
