@@ -12,17 +12,12 @@ import (
 // Either may be missing.
 type GoNumber struct {
 	Metric, Record, Unit, Kind, Help string
-	// Of are the runtime's names of it, in a row: added up, with a minus taken
-	// off.
+	// Of lists the runtime's metrics whose sum is this number, separated by spaces.
 	Of string
 }
 
-// A processor that marks for want of other work takes nothing from anybody. The runtime counts a pause as its
-// length times GOMAXPROCS, although the stopped threads use no CPU, so pauses can exceed all the CPU of a process.
 const (
-	collecting = "/cpu/classes/gc/total:cpu-seconds -/cpu/classes/gc/mark/idle:cpu-seconds -/cpu/classes/gc/pause:cpu-seconds"
-	assisting  = "/cpu/classes/gc/mark/assist:cpu-seconds"
-	waiting    = "/sync/mutex/wait/total:seconds"
+	waiting = "/sync/mutex/wait/total:seconds"
 
 	cycles      = "/gc/cycles/total:gc-cycles"
 	goroutines  = "/sched/goroutines:goroutines"
@@ -78,11 +73,13 @@ type Go struct {
 // unlike the library's WriteProcessMetrics it does not walk /proc/self/fd, which
 // takes long with very many connections.
 func ReadGo() *Go {
+	ownCollector.Lock() // readings must be converted in the order in which they were taken
+	defer ownCollector.Unlock()
 	g := &Go{values: map[string]float64{}}
-	samples := []metrics.Sample{{Name: gcPauses}, {Name: schedWaits}}
+	samples := []metrics.Sample{{Name: gcPauses}, {Name: schedWaits}, {Name: gcIdle}, {Name: gcPaused}}
 	for _, n := range GoNumbers() {
 		for name := range strings.FieldsSeq(n.Of) {
-			samples = append(samples, metrics.Sample{Name: strings.TrimPrefix(name, "-")})
+			samples = append(samples, metrics.Sample{Name: name})
 		}
 	}
 	metrics.Read(samples)
@@ -94,6 +91,7 @@ func ReadGo() *Go {
 			g.values[s.Name] = s.Value.Float64()
 		}
 	}
+	ownCollector.convert(g.values, ownSchedule)
 	g.Pauses, g.Sched = hist.SpansOf(samples[0].Value), hist.SpansOf(samples[1].Value)
 	return g
 }
@@ -108,11 +106,7 @@ func ReadSched() *hist.Spans {
 // Number adds up what the row Of of a GoNumber names.
 func (g *Go) Number(of string) (sum float64) {
 	for name := range strings.FieldsSeq(of) {
-		if less, ok := strings.CutPrefix(name, "-"); ok {
-			sum -= g.values[less]
-		} else {
-			sum += g.values[name]
-		}
+		sum += g.values[name]
 	}
 	return sum
 }
@@ -135,7 +129,7 @@ func (g *Go) Collected(before *Go, cpu float64) (all, helpers float64) {
 	if cpu <= 0 {
 		return 0, 0
 	}
-	share := func(of string) float64 { return min(1, max(0, g.Number(of)-before.Number(of))/cpu) }
+	share := func(of string) float64 { return (g.Number(of) - before.Number(of)) / cpu }
 	return share(collecting), share(assisting)
 }
 

@@ -11,9 +11,9 @@ import (
 // otherwise be 0 for ever.
 func TestRuntimeNamesExist(t *testing.T) {
 	g := ReadGo()
-	for _, n := range GoNumbers() {
+	for _, n := range append(GoNumbers(), GoNumber{Of: gcIdle + " " + gcPaused}) {
 		for name := range strings.FieldsSeq(n.Of) {
-			if _, ok := g.values[strings.TrimPrefix(name, "-")]; !ok {
+			if _, ok := g.values[name]; !ok {
 				t.Errorf("this runtime has no %s", name)
 			}
 		}
@@ -23,18 +23,15 @@ func TestRuntimeNamesExist(t *testing.T) {
 	}
 }
 
-// A collector that uses processors which nobody else wants takes nothing: all
-// who tell its share leave that out.
 func TestCollectorsShare(t *testing.T) {
-	at := func(gc, idle, assist float64) *Go {
-		return &Go{values: map[string]float64{"/cpu/classes/gc/total:cpu-seconds": gc, "/cpu/classes/gc/mark/idle:cpu-seconds": idle,
-			"/cpu/classes/gc/mark/assist:cpu-seconds": assist}}
+	at := func(gc, assist float64) *Go {
+		return &Go{values: map[string]float64{collecting: gc, assisting: assist}}
 	}
-	if all, helpers := at(5, 3, 2).Collected(at(1, 1, 1), 4); all != 0.5 || helpers != 0.25 {
+	if all, helpers := at(2, 2).Collected(at(0, 1), 4); all != 0.5 || helpers != 0.25 {
 		t.Errorf("%v of the CPU, %v by helpers, want 2 and 1 of 4 s", all, helpers)
 	}
 	p := New(new(Floor))
-	p.Go(at(5, 3, 2))
+	p.Go(at(2, 2))
 	if want := "\ngo_gc_cpu_seconds_total 2\n"; !strings.Contains(string(p.Bytes()), want) {
 		t.Errorf("the page lacks %q", want)
 	}

@@ -62,9 +62,7 @@ func (s *Step) fillResources(a, b *pushdapi.Resources, seconds float64) {
 	s.Throttled = (b.ThrottledSeconds - a.ThrottledSeconds) / seconds
 	s.RunQueue = max(b.RunQueueSeconds-a.RunQueueSeconds, 0) / seconds // threads may have exited
 	s.LockWait = (b.LockWaitSeconds - a.LockWaitSeconds) / seconds
-	// The runtime counts the time in which a GC worker was throttled or preempted as CPU time.
-	running := ratio(s.CPU, s.CPU+max(s.Throttled, s.RunQueue))
-	s.GCPercent = 100 * min(running*ratio(b.GCSeconds-a.GCSeconds, b.CPUSeconds-a.CPUSeconds), 1)
+	s.GCPercent = 100 * ratio(b.GCSeconds-a.GCSeconds, b.CPUSeconds-a.CPUSeconds)
 	s.Memory, s.MemoryLimit = b.MemoryBytes, b.MemoryLimitBytes
 }
 
