@@ -49,13 +49,13 @@ type segment struct{ addr, off, size uint64 }
 
 // Open reads an executable. Every error says why it cannot be probed.
 func Open(r io.ReaderAt) (*Binary, error) {
-	info, err := buildinfo.Read(r)
-	if err != nil {
-		return nil, fmt.Errorf("not a Go program: %w", err)
-	}
 	f, err := elf.NewFile(r)
 	if err != nil {
-		return nil, fmt.Errorf("not an ELF file: %w", err)
+		return nil, fmt.Errorf("not a Go program: it is not an ELF file: %w", err)
+	}
+	info, err := buildinfo.Read(withoutEmptySegments(r, f))
+	if err != nil {
+		return nil, fmt.Errorf("not a Go program: %w", err)
 	}
 	b := &Binary{Version: info.GoVersion, Path: info.Path, PIE: f.Type == elf.ET_DYN}
 	b.arch, err = archOf(&f.FileHeader)

@@ -1,10 +1,14 @@
 package gobin
 
 import (
+	"bytes"
+	"cmp"
 	"debug/elf"
+	"encoding/binary"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -175,6 +179,35 @@ func checkInlined(t *testing.T, b *Binary) {
 		}
 	}
 	t.Error("no inlined Lock found in main.(*store).add")
+}
+
+// patchelf sorts the program headers by offset, which puts the empty segments first.
+func TestOpenAcceptsSortedProgramHeaders(t *testing.T) {
+	path := build(t, "CGO_ENABLED=0", false)
+	raw, err := os.ReadFile(path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	var h elf.Header64
+	if _, err := binary.Decode(raw, binary.LittleEndian, &h); err != nil {
+		t.Fatal(err)
+	}
+	headers := make([]elf.Prog64, h.Phnum)
+	if _, err := binary.Decode(raw[h.Phoff:], binary.LittleEndian, headers); err != nil {
+		t.Fatal(err)
+	}
+	slices.SortStableFunc(headers, func(a, b elf.Prog64) int { return cmp.Or(cmp.Compare(a.Off, b.Off), cmp.Compare(a.Vaddr, b.Vaddr)) })
+	if headers[0].Filesz != 0 {
+		t.Fatal("the program has no empty segment")
+	}
+	if _, err := binary.Encode(raw[h.Phoff:], binary.LittleEndian, headers); err != nil {
+		t.Fatal(err)
+	}
+	b, err := Open(bytes.NewReader(raw))
+	if err != nil {
+		t.Fatal(err)
+	}
+	checkSite(t, b, raw, "runtime.gcAssistAlloc")
 }
 
 func TestOpenRefuses(t *testing.T) {
