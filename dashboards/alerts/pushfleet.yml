@@ -230,12 +230,13 @@ groups:
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetWait
         expr: >
-          pushd_queued_messages / ignoring (window) clamp_min(pushd_delivered_rate{window="10s"}, 1) > 5
+          pushd_queued_oldest_seconds > 5
+          and on (job, instance) pushd_queued_messages / ignoring (window) clamp_min(pushd_delivered_rate{window="10s"}, 1) > 5
           and on (job, instance) pushd_queued_messages > 1000
         for: 1m
         labels: {severity: page}
         annotations:
-          summary: "new messages on {{ $labels.instance }} wait {{ $value | humanizeDuration }}"
+          summary: "messages on {{ $labels.instance }} wait up to {{ $value | humanizeDuration }}"
           runbook: "pushctl top --by wait lists the slowest connections; pushctl rec at TIME shows the machine's state at that time"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetNeverDrains
@@ -288,20 +289,17 @@ groups:
           runbook: "pushctl closed --reason slow shows how far behind they were"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
       - alert: PushfleetSlowDelivery
-        # Prometheus 3 stores the bound 1 as 1.0.
         # 14.4 times the errors that 99.9 % in 1 s allow: a month's worth in two days.
         # Only the nodes can tell whether a few slow readers account for the late messages.
         expr: >
-          1 - sum by (job) (rate(pushd_deliver_latency_seconds_bucket{le=~"1|1.0"}[1h]))
-              / sum by (job) (rate(pushd_deliver_latency_seconds_count[1h])) > 14.4 * 0.001
+          1 - sum by (job) (rate(pushd_timely_total[1h])) / sum by (job) (rate(pushd_owed_total[1h])) > 14.4 * 0.001
           and
-          1 - sum by (job) (rate(pushd_deliver_latency_seconds_bucket{le=~"1|1.0"}[5m]))
-              / sum by (job) (rate(pushd_deliver_latency_seconds_count[5m])) > 14.4 * 0.001
+          1 - sum by (job) (rate(pushd_timely_total[5m])) / sum by (job) (rate(pushd_owed_total[5m])) > 14.4 * 0.001
           and on (job) max_over_time(pushd_problem{reason=~"delivery_slow|link_delays|store_delays|clients_late"}[5m])
         for: 2m
         labels: {severity: page}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the messages take more than 1 s"
+          summary: "{{ $value | humanizePercentage }} of the messages are lost or take more than 1 s"
           runbook: "pushctl stats shows the slow node; pushctl top --by wait lists its slow connections"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
 

@@ -25,6 +25,7 @@ tests:
   - name: PushfleetWait fires
     interval: 10s
     input_series:
+      - {series: 'pushd_queued_oldest_seconds{job="pushd", group="shop", instance="gw-1:7401"}', values: '7x60'}
       - {series: 'pushd_queued_messages{job="pushd", group="shop", instance="gw-1:7401"}', values: '6000x60'}
       - {series: 'pushd_delivered_rate{job="pushd", group="shop", instance="gw-1:7401", window="10s"}', values: '1000x60'}
     alert_rule_test:
@@ -33,12 +34,13 @@ tests:
         exp_alerts:
           - exp_labels: {severity: page, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
-              summary: "new messages on gw-1:7401 wait 6s"
+              summary: "messages on gw-1:7401 wait up to 7s"
               runbook: "pushctl top --by wait lists the slowest connections; pushctl rec at TIME shows the machine's state at that time"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
   - name: PushfleetWait is silent
     interval: 10s
     input_series:
+      - {series: 'pushd_queued_oldest_seconds{job="pushd", group="shop", instance="gw-1:7401"}', values: '7x60'}
       - {series: 'pushd_queued_messages{job="pushd", group="shop", instance="gw-1:7401"}', values: '4000x60'}
       - {series: 'pushd_delivered_rate{job="pushd", group="shop", instance="gw-1:7401", window="10s"}', values: '1000x60'}
     alert_rule_test:
@@ -174,26 +176,26 @@ tests:
   - name: PushfleetSlowDelivery fires
     interval: 10s
     input_series:
-      - {series: 'pushd_deliver_latency_seconds_bucket{job="pushd", group="shop", instance="gw-1:7401", le="1"}', values: '0+970x80'}
+      - {series: 'pushd_timely_total{job="pushd", group="shop", instance="gw-1:7401"}', values: '0+970x80'}
       - {series: 'pushd_problem{job="pushd", instance="gw-1:7401", reason="delivery_slow"}', values: '1x80'}
-      - {series: 'pushd_deliver_latency_seconds_count{job="pushd", group="shop", instance="gw-1:7401"}', values: '0+1000x80'}
+      - {series: 'pushd_owed_total{job="pushd", group="shop", instance="gw-1:7401"}', values: '0+1000x80'}
     alert_rule_test:
       - alertname: PushfleetSlowDelivery
         eval_time: 9m
         exp_alerts:
           - exp_labels: {severity: page, job: pushd}
             exp_annotations:
-              summary: "3% of the messages take more than 1 s"
+              summary: "3% of the messages are lost or take more than 1 s"
               runbook: "pushctl stats shows the slow node; pushctl top --by wait lists its slow connections"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-are-late-or-dropped"
   - name: PushfleetSlowDelivery is silent
     interval: 10s
     input_series:
-      - {series: 'pushd_deliver_latency_seconds_bucket{job="pushd", group="shop", instance="gw-1:7401", le="1"}', values: '0+995x80'}
+      - {series: 'pushd_timely_total{job="pushd", group="shop", instance="gw-1:7401"}', values: '0+995x80'}
       - {series: 'pushd_problem{job="pushd", instance="gw-1:7401", reason="delivery_slow"}', values: '1x80'}
-      - {series: 'pushd_deliver_latency_seconds_bucket{job="few slow readers", le="1"}', values: '0+900x80'}
-      - {series: 'pushd_deliver_latency_seconds_count{job="few slow readers"}', values: '0+1000x80'}
-      - {series: 'pushd_deliver_latency_seconds_count{job="pushd", group="shop", instance="gw-1:7401"}', values: '0+1000x80'}
+      - {series: 'pushd_timely_total{job="few slow readers"}', values: '0+900x80'}
+      - {series: 'pushd_owed_total{job="few slow readers"}', values: '0+1000x80'}
+      - {series: 'pushd_owed_total{job="pushd", group="shop", instance="gw-1:7401"}', values: '0+1000x80'}
     alert_rule_test:
       - alertname: PushfleetSlowDelivery
         eval_time: 9m

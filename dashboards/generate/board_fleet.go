@@ -8,11 +8,11 @@ func fleetBoard() *board {
 	const ready, total = `(sum(pushd_ready$S) or vector(0))`, `count(up$S and on (job) last_over_time(pushd_build_info$G[1h]))`
 	const requests = `sum by (kind) (rate(pushd_requests_total$S[$__rate_interval]))`
 	const refused = `sum by (kind) (rate(pushd_requests_failed_total$S[$__rate_interval]))`
-	b.add(12, height, graph("Affected users", look{unit: "short", soft: 1, about: "By application, as in pushctl status, which also names the likely cause."}, affected("pushd_impact_users")))
-	b.add(12, height, graph("Affected share of users or messages", look{unit: "percentunit", soft: 0.25, about: "By application. An incident is critical from 25 %."}, affected("pushd_impact_ratio")))
+	b.add(12, height, graph("Affected users", look{problem: true, unit: "short", soft: 1, about: "By application, as in pushctl status, which also names the likely cause."}, affected("pushd_impact_users")))
+	b.add(12, height, graph("Affected share of users or messages", look{problem: true, unit: "percentunit", soft: 0.25, about: "By application. An incident is critical from 25 %."}, affected("pushd_impact_ratio")))
 	b.add(12, height, graph("Success rates", look{unit: "percentunit", percent: true, about: "Includes retries, and is 100 % without requests. pushctl status shows each application and its top error."},
 		line{`1 - ` + refused + ` / clamp_min(` + requests + `, 1e-9)`, "{{kind}}"}))
-	b.add(12, height, graph("Nodes with each problem", look{unit: "short", soft: 1, stack: true, about: "pushctl status describes the problems."},
+	b.add(12, height, graph("Nodes with each problem", look{problem: true, unit: "short", soft: 1, stack: true, about: "pushctl status describes the problems."},
 		line{`sum by (reason) (pushd_problem$S) or on () label_replace(vector(0), "reason", "no problem", "", "")`, "{{reason}}"}))
 	b.add(6, statHeight, figure("Nodes ready", look{about: "Nodes that accept new connections."}, ready))
 	b.add(6, statHeight, figure("Nodes in total", look{about: "Scrape targets, including those that are down."}, total))
@@ -20,8 +20,7 @@ func fleetBoard() *board {
 	b.add(6, statHeight, figure("Problems", look{warn: []float64{1, 5}, about: "Problems reported by the nodes. pushctl status describes them."}, `sum(pushd_problem$S) or vector(0)`))
 	b.add(5, statHeight, figure("Connections", look{unit: "short"}, `sum(pushd_connections$S)`))
 	b.add(5, statHeight, figure("Delivered per second", look{unit: "short"}, `sum(rate(pushd_delivered_total$S[$__rate_interval]))`))
-	b.add(5, statHeight, figure("Dropped per second", look{unit: "short", warn: []float64{0.1, 10}, decimals: 2, about: "Messages that reached no connection. pushctl top --by drops lists the connections."},
-		`sum(rate(pushd_dropped_total$S[$__rate_interval]))`))
+	b.add(5, statHeight, figure("Lost per second", look{unit: "short", warn: []float64{0.1, 10}, decimals: 2, about: aboutLost}, `sum(rate(pushd_lost_total$S[$__rate_interval]))`))
 	b.add(5, statHeight, figure("Oldest queued message", look{unit: "s", warn: []float64{1, 5}, decimals: 3, about: "On the worst node. pushctl top --by wait lists the affected connections."}, `max(pushd_queued_oldest_seconds$S)`))
 	b.add(4, statHeight, figure("Knob drift", look{warn: []float64{1, 5}, about: "Knobs that differ from the keepers' values. See pushctl knob drift."}, `sum(pushd_knob_drift$S)`))
 
@@ -36,19 +35,18 @@ func fleetBoard() *board {
 	b.head("Latency and reliability")
 	b.add(8, height, graph("Delivery latency", look{unit: "s", log: true, about: "Time from reading a message at the server API to writing it to the socket, across all nodes."},
 		quantiles("pushd_deliver_latency_seconds", "$S")...))
-	b.add(8, height, graph("Oldest queued message by node", look{unit: "s", soft: 1}, line{`pushd_queued_oldest_seconds$S`, nodeName}))
-	b.add(8, height, graph("Delivered within 1 s", look{unit: "percentunit", percent: true, about: "Share of delivered messages. Messages that are still queued are not counted."},
-		line{`sum(rate(pushd_deliver_latency_seconds_bucket{$s,le=~"1|1.0"}[$__rate_interval])) / clamp_min(sum(rate(pushd_deliver_latency_seconds_count$S[$__rate_interval])), 1e-9)`, "within 1 s"}))
+	b.add(8, height, graph("Oldest queued message by node", look{problem: true, unit: "s", soft: 1}, line{`pushd_queued_oldest_seconds$S`, nodeName}))
+	b.add(8, height, timely("Delivered within 1 s", "pushd", "sum", "within 1 s"))
 
 	b.head("Drops, connects and disconnects")
-	b.add(8, height, graph("Dropped per second by reason", look{unit: "short", soft: 1, stack: true}, dropped()))
+	b.add(8, height, graph("Dropped per second by reason", look{problem: true, unit: "short", soft: 1, stack: true}, dropped()))
 	b.add(8, height, graph("Closed per second by reason", look{unit: "short", stack: true}, closed()))
 	b.add(8, height, graph("Accepted per second by node", look{unit: "short", stack: true, about: "A reconnect storm shows up here first."}, line{`sum by (instance) (rate(pushd_accepted_total$S[$__rate_interval]))`, nodeName}))
 
 	b.head("Links, store and back ends")
 	b.add(8, height, linkWait())
 	b.add(8, height, storedMessages())
-	b.add(8, height, graph("Longest wait for a back end", look{unit: "s", soft: 1, about: "Age of the oldest event that the back end (--events-url) has not accepted."}, line{`pushd_events_oldest_seconds$S`, nodeName}))
+	b.add(8, height, graph("Longest wait for a back end", look{problem: true, unit: "s", soft: 1, about: "Age of the oldest event that the back end (--events-url) has not accepted."}, line{`pushd_events_oldest_seconds$S`, nodeName}))
 
 	b.head("Resource use")
 	b.add(8, height, graph("CPU by node", look{unit: "short", about: "Cores in use by the process. CPU alone does not show whether a node is busy: see the run queue in Runtime and kernel."},
@@ -61,7 +59,7 @@ func fleetBoard() *board {
 		column{`sum by (instance) (pushd_ready$S)`, "ready", ""},
 		column{`sum by (instance) (pushd_connections$S)`, "connections", ""},
 		column{`sum by (instance) (rate(pushd_delivered_total$S[1m]))`, "delivered/s", "short"},
-		column{`sum by (instance) (rate(pushd_dropped_total$S[1m]))`, "dropped/s", "short"},
+		column{`sum by (instance) (rate(pushd_lost_total$S[1m]))`, "lost/s", "short"},
 		column{`sum by (instance) (pushd_queued_messages$S)`, "queued", ""},
 		column{`sum by (instance) (pushd_queued_oldest_seconds$S)`, "oldest", "s"},
 		column{`sum by (instance) (rate(pushd_cpu_user_seconds_total$S[1m]) + rate(pushd_cpu_system_seconds_total$S[1m]))`, "cores", "short"},
@@ -70,6 +68,17 @@ func fleetBoard() *board {
 		column{`sum by (instance) (pushd_knob_drift$S)`, "drift", ""},
 		column{`sum by (instance) (pushd_uptime_seconds$S)`, "uptime", "s"}))
 	return b
+}
+
+const aboutLost = "Messages that were dropped, reported as a gap, or sent to a group that the client was refused. pushctl top --by lost lists the connections."
+
+// timely draws the share of the owed messages that were delivered in time. prefix begins the names of the two metrics.
+func timely(title, prefix, sum, legend string) object {
+	rate := func(what string) string {
+		return sum + ` (rate(` + prefix + `_` + what + `_total$S[$__rate_interval]))`
+	}
+	return graph(title, look{unit: "percentunit", percent: true, about: "Share of the messages that were owed to clients. Lost messages count as late."},
+		line{rate("timely") + ` / (` + rate("owed") + ` > 0)`, legend})
 }
 
 // affected is a line for each application. Every node reports the figures of the whole fleet.

@@ -10,20 +10,20 @@ func linksBoard() *board {
 	b.add(6, statHeight, figure("Nodes that own partitions", look{}, `sum(pushd_partitions_owned$S > bool 0)`))
 
 	b.head("Links, by the sending node")
-	b.add(8, height, graph("Links down", look{unit: "short", soft: 1, stack: true, about: "pushctl timeline lists the outages."}, line{`pushd_links_silent$S`, nodeName}))
+	b.add(8, height, graph("Links down", look{problem: true, unit: "short", soft: 1, stack: true, about: "pushctl timeline lists the outages."}, line{`pushd_links_silent$S`, nodeName}))
 	b.add(8, height, linkWait())
 	b.add(8, height, graph("Queued bytes", look{unit: "bytes", about: "Not yet acknowledged by the other node."}, line{`pushd_links_queued_bytes$S`, nodeName}))
 	b.add(8, height, graph("Records sent per second", look{unit: "short", stack: true, about: "A record is a message, a request or a response."},
 		line{`rate(pushd_links_sent_total$S[$__rate_interval])`, nodeName}))
-	b.add(8, height, graph("Frames retransmitted per second", look{unit: "short", soft: 1}, line{`rate(pushd_links_again_total$S[$__rate_interval])`, nodeName}))
-	b.add(8, height, graph("Records lost per second", look{unit: "short", soft: 1, about: "Discarded because the other node did not respond."},
+	b.add(8, height, graph("Frames retransmitted per second", look{problem: true, unit: "short", soft: 1}, line{`rate(pushd_links_again_total$S[$__rate_interval])`, nodeName}))
+	b.add(8, height, graph("Records lost per second", look{problem: true, unit: "short", soft: 1, about: "Discarded because the other node did not respond."},
 		line{`rate(pushd_links_lost_total$S[$__rate_interval])`, nodeName}))
 
 	b.head("Partitions")
 	b.add(8, height, graph("Partitions by owner", look{unit: "short", stack: true, about: "Partitions move when a node joins, stops, fails or is upgraded."}, line{`pushd_partitions_owned$S`, nodeName}))
 	b.add(8, height, graph("Messages routed per second by owner", look{unit: "short", about: "A node far above the others owns a busy group; see pushctl top groups."},
 		line{`rate(pushd_partitions_routed_total$S[$__rate_interval])`, nodeName}))
-	b.add(8, height, graph("Failures that caused gaps, per minute", look{unit: "short", soft: 1, about: "Times that a node sent its clients gaps because of a failure between nodes."},
+	b.add(8, height, graph("Failures that caused gaps, per minute", look{problem: true, unit: "short", soft: 1, about: "Times that a node sent its clients gaps because of a failure between nodes."},
 		line{`60 * rate(pushd_partitions_losses_total$S[$__rate_interval])`, nodeName}))
 	b.add(12, height, graph("Resend buffer", look{unit: "bytes", about: "Published messages that the other nodes have not confirmed yet. The limit is four times link.bytes_max."},
 		line{`pushd_partitions_resend_bytes$S`, nodeName}))
@@ -33,6 +33,6 @@ func linksBoard() *board {
 }
 
 func linkWait() object {
-	return graph("Longest wait on a link", look{unit: "s", soft: 1, about: "The age of the oldest record on any link of a node. pushctl stats shows which link."},
+	return graph("Longest wait on a link", look{problem: true, unit: "s", soft: 1, about: "The age of the oldest record on any link of a node. pushctl stats shows which link."},
 		line{`pushd_links_oldest_seconds$S`, nodeName})
 }

@@ -23,7 +23,7 @@ func nodeBoard() *board {
 		line{`sum by (version) (rate(pushd_tls_handshakes_total$S[$__rate_interval]))`, "TLS {{version}}"}, line{`sum(rate(pushd_tls_resumed_total$S[$__rate_interval]))`, "resumed"}))
 	b.add(6, height, graph("TLS handshake wait time", look{unit: "s", log: true, about: "Time spent in the handshake queue and waiting for a CPU. If the queue is full, new clients are closed with reason tls_busy; see the knob tls.handshakes_waiting_max."},
 		quantiles("pushd_tls_wait_seconds", "$S")...))
-	b.add(6, height, graph("Failed handshakes per second by reason", look{unit: "short", soft: 1, stack: true, about: "refused: clients that do not trust the certificate. not_tls: clients that used http:// or ws://."}, byReason("pushd_tls_failed_total", "refused")))
+	b.add(6, height, graph("Failed handshakes per second by reason", look{problem: true, unit: "short", soft: 1, stack: true, about: "refused: clients that do not trust the certificate. not_tls: clients that used http:// or ws://."}, byReason("pushd_tls_failed_total", "refused")))
 	b.add(6, height, figure("Next certificate expires in", look{bare: true, unit: "s", warn: []float64{7 * 86400, 14 * 86400}, less: true, about: "Earliest expiry on the selected nodes. Certificate files are reloaded when they change; pushctl stats shows reload errors."},
 		`min(pushd_tls_certificate_expires_timestamp_seconds$S) - time()`))
 

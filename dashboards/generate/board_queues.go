@@ -5,7 +5,6 @@ func queuesBoard() *board {
 	b := newBoard("queues", "Queues", "Messages queued for slow clients: queue length, wait time, drain time and drops.", productionAnchor)
 	nodeChanges(b)
 	const hour = "3600"
-	wait := `pushd_queued_messages$S / ignoring (window) clamp_min(pushd_delivered_rate{$s,window="10s"}, 1)`
 	drain := `clamp_max(pushd_queued_messages$S / clamp_min(-deriv(pushd_queued_messages$S[3m]), 0.001), ` + hour + `)`
 	used := `pushd_memory_message_bytes$S / pushd_memory_message_max_bytes$S`
 
@@ -22,19 +21,19 @@ func queuesBoard() *board {
 	}
 
 	b.head("Wait times")
-	b.add(8, height, graph("Expected wait of a new message", look{unit: "s", soft: 1, about: "Queued messages divided by the delivery rate: how long a new message waits, averaged over the node."}, line{wait, nodeName}))
-	b.add(8, height, graph("Oldest queued message", look{unit: "s", soft: 1}, line{`pushd_queued_oldest_seconds$S`, nodeName}))
+	b.add(8, height, timely("Delivered within 1 s by node", "pushd", "sum by (instance)", nodeName))
+	b.add(8, height, graph("Oldest queued message", look{problem: true, unit: "s", soft: 1}, line{`pushd_queued_oldest_seconds$S`, nodeName}))
 	b.add(8, height, graph("Unacknowledged bytes", look{unit: "bytes", soft: 1, about: "In the kernel and the network, for clients that are more than 1 s behind."}, line{`pushd_queued_unacked_bytes$S`, nodeName}))
 
 	b.head("Affected connections and memory")
-	b.add(8, height, graph("Connections near or at their limit", look{unit: "short", soft: 1, about: "The soft limit is queue.soft_percent of a queue limit. pushctl top --by queued lists the connections."},
+	b.add(8, height, graph("Connections near or at their limit", look{problem: true, unit: "short", soft: 1, about: "The soft limit is queue.soft_percent of a queue limit. pushctl top --by queued lists the connections."},
 		line{`sum(pushd_queued_connections$S)`, "waiting"}, line{`sum(pushd_queued_over_soft_connections$S)`, "above the soft limit"}, line{`sum(pushd_queued_over_hard_connections$S)`, "at the limit"}))
 	b.add(8, height, graph("Message memory used by node", look{unit: "percentunit", percent: true, about: "Share of memory.message_bytes_max. Messages are dropped at 100 %."}, line{used, nodeName}))
-	b.add(8, height, graph("Dropped per second: 1, 10 and 100 s", look{unit: "short", soft: 1}, line{`sum by (window) (pushd_dropped_rate$S)`, "{{window}}"}))
+	b.add(8, height, graph("Dropped per second: 1, 10 and 100 s", look{problem: true, unit: "short", soft: 1}, line{`sum by (window) (pushd_dropped_rate$S)`, "{{window}}"}))
 
 	b.head("Latency and drops")
 	b.add(12, height+2, heat("Delivery latency", look{unit: "s", about: "Time from reading a message at the server API to writing it to the socket. Two bands indicate a mix of fast and slow readers."}, counts("pushd_deliver_latency_seconds", "$S")))
-	b.add(12, height+2, graph("Dropped per second by reason", look{unit: "short", soft: 1, stack: true, about: "The log, the API and close frames use the same reason codes."},
+	b.add(12, height+2, graph("Dropped per second by reason", look{problem: true, unit: "short", soft: 1, stack: true, about: "The log, the API and close frames use the same reason codes."},
 		dropped()))
 	return b
 }

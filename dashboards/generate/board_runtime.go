@@ -1,8 +1,7 @@
 package main
 
-// gcShare is the share of garbage collection in a process's CPU. The runtime's estimate includes the time that its
-// threads wait for a core, so on a busy machine it can exceed the CPU that the process has used.
-const gcShare = `clamp_max(rate(go_gc_cpu_seconds_total$S[$__rate_interval]) / clamp_min(rate(process_cpu_seconds_total$S[$__rate_interval]), 0.001), 1)`
+// gcShare is the share of garbage collection in a process's CPU time.
+const gcShare = `rate(go_gc_cpu_seconds_total$S[$__rate_interval]) / (rate(process_cpu_seconds_total$S[$__rate_interval]) > 0)`
 
 // runtimeBoard is about what lies below the program: Go and the kernel.
 func runtimeBoard() *board {
@@ -22,7 +21,7 @@ func runtimeBoard() *board {
 	b.add(6, height, graph("Scheduler latency", look{unit: "s", log: true}, quantiles("go_sched_latencies_seconds", "$S")...))
 	b.add(6, height, graph("GC cycles per second", look{unit: "short", about: "GC can be paused during a backlog; see the knob gc.hold_while_backlog."},
 		line{`sum(rate(go_gc_cycles_total$S[$__rate_interval]))`, "collections"}, line{`sum(pushd_gc_held$S)`, "nodes with GC paused"}))
-	b.add(6, height, graph("Process stalls", look{unit: "percentunit", soft: 0.05, about: "Share of the time in which the process was stopped or waiting for a CPU. All of its clients wait during a stall."},
+	b.add(6, height, graph("Process stalls", look{problem: true, unit: "percentunit", soft: 0.05, about: "Share of the time in which the process was stopped or waiting for a CPU. All of its clients wait during a stall."},
 		line{`rate(pushd_standstill_seconds_total$S[$__rate_interval])`, nodeName}))
 	b.add(6, height, heat("Scheduler latency", look{unit: "s"}, counts("go_sched_latencies_seconds", "$S")))
 	b.add(6, height, graph("Heap", look{unit: "bytes"}, line{`sum(go_memstats_heap_alloc_bytes$S)`, "objects"}, line{`sum(go_memstats_next_gc_bytes$S)`, "GC heap goal"},
@@ -41,7 +40,7 @@ func runtimeBoard() *board {
 
 	b.head("Network")
 	b.add(8, height, graph("TCP retransmits", look{unit: "percentunit", about: "Retransmitted TCP segments as a share of all segments sent. Packet loss shows here; a slow client does not."}, line{retransmits, nodeName}))
-	b.add(8, height, graph("Connection attempts lost per second", look{unit: "short", soft: 1, about: "Drops in listen queues and in the per-CPU packet backlog."},
+	b.add(8, height, graph("Connection attempts lost per second", look{problem: true, unit: "short", soft: 1, about: "Drops in listen queues and in the per-CPU packet backlog."},
 		line{`sum(rate(pushd_listen_overflows_total$S[$__rate_interval]))`, "listen queue full"}, line{`sum(rate(pushd_host_tcp_listen_drops_total$S[$__rate_interval]))`, "dropped for any reason"},
 		line{`sum(rate(pushd_host_backlog_drops_total$S[$__rate_interval]))`, "packet backlog full"}))
 	b.add(8, height, graph("TCP memory", look{unit: "bytes", about: "Memory used by all TCP buffers. The kernel starts to drop packets at tcp_mem."}, line{`pushd_host_tcp_memory_bytes$S`, nodeName}))

@@ -14,16 +14,16 @@ func serverBoard() *board {
 	b.add(4, statHeight, figure("Longest wait", look{unit: "s", warn: []float64{1, 5}, decimals: 3}, `max(pushctl_server_wait_max_seconds$S)`))
 
 	b.head("Slow connections")
-	b.add(8, height, graph("Delayed connections by cause", look{unit: "short", soft: 1, stack: true}, line{`sum by (by) (pushctl_server_held_connections$S)`, "{{by}}"}))
+	b.add(8, height, graph("Delayed connections by cause", look{problem: true, unit: "short", soft: 1, stack: true}, line{`sum by (by) (pushctl_server_held_connections$S)`, "{{by}}"}))
 	b.add(8, height, graph("Connections by wait time", look{unit: "short", soft: 1, about: "pushctl top --pid P lists them."},
 		line{`sum by (over) (pushctl_server_waiting_connections$S)`, "at least {{over}}"}, line{`sum(pushctl_server_never_draining_connections$S)`, "never draining"}))
-	b.add(8, height, graph("Longest wait and drain", look{unit: "s", soft: 1, about: "Drain covers only the queues that shrink."},
+	b.add(8, height, graph("Longest wait and drain", look{problem: true, unit: "s", soft: 1, about: "Drain covers only the queues that shrink."},
 		line{`max(pushctl_server_wait_max_seconds$S)`, "wait"}, line{`max(pushctl_server_drain_max_seconds$S)`, "drain"}))
 
 	b.head("Traffic")
 	b.add(8, height, graph("Written and acknowledged", look{unit: "Bps", soft: 1}, line{`sum(` + rate("written_bytes") + `)`, "written"}, line{`sum(` + rate("acknowledged_bytes") + `)`, "acknowledged"}))
 	b.add(8, height, graph("Bytes queued in sockets", look{unit: "bytes", soft: 1, stack: true}, line{`pushctl_server_queued_bytes$S`, each}))
-	b.add(8, height, graph("Retransmitted segments", look{unit: "percentunit", soft: 0.01}, line{rate("retransmitted_segments") + ` / clamp_min(` + rate("segments") + `, 1)`, each}))
+	b.add(8, height, graph("Retransmitted segments", look{problem: true, unit: "percentunit", soft: 0.01}, line{rate("retransmitted_segments") + ` / clamp_min(` + rate("segments") + `, 1)`, each}))
 
 	b.head("The server")
 	b.add(8, height, graph("Opened and closed per second", look{unit: "short", soft: 1, about: "Connections that open and close between two samples are not counted."},

@@ -23,7 +23,7 @@ func teeBoard() *board {
 	b.head("Cost on production nodes")
 	b.add(8, height, graph("CPU of the tap", look{unit: "percentunit", about: "Estimated share of one core. Above tap.cpu_percent_max, the tap reduces its sample."}, line{`rate(pushd_tap_cpu_seconds_total$S[$__rate_interval])`, nodeName}))
 	b.add(8, height, graph("Bytes buffered for the reader", look{unit: "bytes", about: "At tap.buffer_bytes_max, records are dropped; the node never waits for the reader."}, line{`pushd_tap_buffer_bytes$S`, nodeName}))
-	b.add(8, height, graph("Records dropped per second by reason", look{unit: "short", soft: 1, stack: true, about: "buffer: the reader is too slow. cpu, rate: a tap budget was exceeded. size: the record is too large. torn: the connection's capture is already incomplete."},
+	b.add(8, height, graph("Records dropped per second by reason", look{problem: true, unit: "short", soft: 1, stack: true, about: "buffer: the reader is too slow. cpu, rate: a tap budget was exceeded. size: the record is too large. torn: the connection's capture is already incomplete."},
 		line{`sum by (reason) (rate(pushd_tap_dropped_total$S[$__rate_interval]))`, "{{reason}}"}))
 
 	b.head("Production and shadows side by side")
@@ -36,14 +36,14 @@ func teeBoard() *board {
 		sides(`pushd_queued_level_messages{$s,window="10s"}`)...))
 	b.add(8, height, graph("Memory per connection", look{unit: "bytes"}, sides(`pushd_memory_per_connection_bytes$S`)...))
 	b.add(8, height, graph("GC share of CPU", look{unit: "percentunit"}, sides(`sum by (job, instance) (`+gcShare+`)`)...))
-	b.add(8, height, graph("Dropped per delivered message", look{unit: "percentunit", soft: 0.001},
+	b.add(8, height, graph("Dropped per delivered message", look{problem: true, unit: "percentunit", soft: 0.001},
 		sides(`sum by (job, instance) (rate(pushd_dropped_total$S[$__rate_interval])) / clamp_min(sum by (job, instance) (rate(pushd_delivered_total$S[$__rate_interval])), 0.1)`)...))
 
 	b.head("Shadows")
 	b.add(6, height, graph("Connections", look{unit: "short", stack: true}, line{shadows(`sum by (job, instance) (pushd_connections$S)`), nodeName}))
 	b.add(6, height, graph("Knobs changed since startup", look{unit: "short", soft: 1, about: "Changed by a running experiment, or by an experiment that did not restore them."}, line{shadows(`pushd_knob_changed$S`), nodeName}))
 	b.add(6, height, graph("Outgoing messages discarded per second", look{unit: "short", soft: 1, about: "Messages that the node would have sent if it were not a shadow."}, line{shadows(`sum by (job, instance, what) (rate(pushd_shadow_cut_total$S[$__rate_interval]))`), "{{what}} on {{node_name}}"}))
-	b.add(6, height, graph("Unmirrored clients refused per second", look{unit: "short", soft: 1, about: "A shadow accepts only mirrored clients. Refusals mean that real clients have been given its address."},
+	b.add(6, height, graph("Unmirrored clients refused per second", look{problem: true, unit: "short", soft: 1, about: "A shadow accepts only mirrored clients. Refusals mean that real clients have been given its address."},
 		line{shadows(`rate(pushd_closed_total{$s,reason="shadow"}[$__rate_interval])`), nodeName}))
 	return b
 }

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -20,22 +21,21 @@ func TestOnlyTheTeeDashboardSelectsShadows(t *testing.T) {
 	}
 }
 
-func TestGCShareIsLimited(t *testing.T) {
+func TestNoProblemIsDrawnInGreen(t *testing.T) {
+	problem := regexp.MustCompile(`(?i)affected|unserved|problem|dropped|lost|refused|failed|failures|down\b|drift|stalls|delayed|retransmitted`)
 	seen := 0
 	for _, b := range boards() {
-		for _, p := range read(t, b).Panels {
-			for _, target := range p.Targets {
-				if !strings.Contains(target.Expr, "go_gc_cpu_seconds_total") {
-					continue
-				}
+		for _, p := range b.panels {
+			if title, _ := p["title"].(string); p["type"] == "timeseries" && problem.MatchString(title) {
 				seen++
-				if !strings.Contains(target.Expr, "clamp_max((rate(go_gc_cpu_seconds_total") {
-					t.Errorf("%s: %q can exceed 100 %%: %s", b.name, p.Title, target.Expr)
+				// The first colour of the default palette is green.
+				if colour := p["fieldConfig"].(object)["defaults"].(object)["color"].(object); colour["mode"] != "shades" {
+					t.Errorf("%s: %q has the colours %v", b.name, title, colour)
 				}
 			}
 		}
 	}
 	if seen == 0 {
-		t.Error("no panel shows the CPU of garbage collection")
+		t.Error("no panel shows a problem")
 	}
 }

@@ -8,6 +8,7 @@ type look struct {
 	unit     string
 	about    string    // what one should know to read it
 	stack    bool      // areas on top of each other
+	problem  bool      // every line is a problem, so none is green
 	percent  bool      // from 0 to 1
 	log      bool      // logarithmic axis
 	warn     []float64 // thresholds of a figure: orange, red
@@ -38,6 +39,9 @@ func graph(title string, l look, lines ...line) object {
 		"lineInterpolation": "linear", "axisPlacement": "auto", "gradientMode": "none", "pointSize": 4,
 		"scaleDistribution": object{"type": "linear"}, "stacking": object{"mode": "none", "group": "A"}}
 	defaults := object{"color": object{"mode": "palette-classic"}, "custom": custom}
+	if l.problem {
+		defaults["color"] = object{"mode": "shades", "fixedColor": "red"}
+	}
 	if l.stack {
 		custom["stacking"], custom["fillOpacity"] = object{"mode": "normal", "group": "A"}, 40
 	}
