@@ -17,6 +17,7 @@ const (
 
 const (
 	uploadMax   = time.Second
+	queueingMax = 250 * time.Millisecond // delayed acknowledgements add up to 200 ms to a round trip
 	responseMax = 2500 * time.Millisecond
 	silentMax   = 64 // connections that one call of Silent examines
 )
@@ -35,7 +36,7 @@ func (c *conn) received(began, now time.Time) {
 	t := &c.timing
 	if now.Sub(t.rttAt) >= time.Second {
 		info := tcpInfo(c.socket)
-		t.rttAt, t.congested = now, info != nil && time.Duration(info.Rtt)*time.Microsecond > uploadMax
+		t.rttAt, t.congested = now, info != nil && congested(info)
 	}
 	if t.congested || !began.IsZero() && now.Sub(began) > uploadMax {
 		c.slow(SlowUpload, 1)
@@ -45,6 +46,12 @@ func (c *conn) received(began, now time.Time) {
 		t.oldest = now
 	}
 	t.waiting++
+}
+
+// congested reports whether packets wait in a queue on the path: round trips take much longer than the shortest one.
+func congested(info *unix.TCPInfo) bool {
+	rtt, shortest := time.Duration(info.Rtt)*time.Microsecond, time.Duration(info.Min_rtt)*time.Microsecond
+	return rtt > uploadMax || rtt-shortest > queueingMax
 }
 
 // responding times the responses that are about to be written.

@@ -8,6 +8,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 func TestRequestsAreTimedFromTheirFirstByte(t *testing.T) {
@@ -45,4 +47,17 @@ func TestRequestsAreTimedFromTheirFirstByte(t *testing.T) {
 	f(SlowAbandoned, 0, head+"{", "")
 	f("", 0, "POST /v1/se", "") // a scanner
 	f(SlowResponse, 3*time.Second, head+"{}", "")
+}
+
+func TestCongestionIsTimeInQueues(t *testing.T) {
+	f := func(rtt, shortest time.Duration, want bool) {
+		t.Helper()
+		if got := congested(&unix.TCPInfo{Rtt: uint32(rtt.Microseconds()), Min_rtt: uint32(shortest.Microseconds())}); got != want {
+			t.Errorf("round trips of %v, at best %v: congested is %v", rtt, shortest, got)
+		}
+	}
+	f(200*time.Millisecond, 50*time.Microsecond, false) // delayed acknowledgements
+	f(650*time.Millisecond, 600*time.Millisecond, false)
+	f(400*time.Millisecond, 50*time.Microsecond, true)
+	f(1200*time.Millisecond, 1100*time.Millisecond, true)
 }
