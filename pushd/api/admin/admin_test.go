@@ -45,7 +45,7 @@ func (f *fake) Sample(ctx context.Context) (*figures.Sample, error) {
 
 func (f *fake) Top(_ context.Context, q stats.Query) (pushdapi.Top, error) {
 	f.asked.Store(&q)
-	return pushdapi.Top{Node: q.Node, By: q.By.String(), Window: q.Window}, nil
+	return pushdapi.Top{Node: q.Node, By: string(q.By), Window: q.Window}, nil
 }
 
 func (f *fake) Conn(_ context.Context, h push.Handle) (pushdapi.Conn, error) {
