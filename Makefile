@@ -7,7 +7,7 @@ export TIMEOUT ?= 20m
 SOAK     ?= 30m
 NEMESIS  ?= 3m
 CLIENTS  ?= 30000
-LONG     ?= soak-fleet soak-keeper soak-experiments simulate fuzz
+LONG     ?= soak-fleet soak-keeper soak-experiments referee simulate fuzz
 GO       ?= go
 VERSION  ?= $(shell git describe --tags --dirty 2>/dev/null)
 LDFLAGS  ?= $(if $(VERSION),-X github.com/pushfleet/pushfleet/internal/build.Version=$(VERSION))
@@ -25,7 +25,7 @@ packages = $(shell $(GO) list ./... | grep -v '/e2e')
 
 gofmt = files=$$(gofmt -l $$(find . -name '*.go' -not -path '*/node_modules/*' -not -path './.*')); if [ -n "$$files" ]; then echo "gofmt -w $$files"; exit 1; fi
 
-.PHONY: release modules releases prepare quick all help build check lint test test-all test-rest test-long test-kernels test-arm64 race fleet js bench bench-million bench-peers bench-overload bench-keeper fuzz e2e soak soak-keeper soak-fleet soak-experiments soak-memory soak-health record-drills simulate run chat orders package image chart install clean deps gen gen-handover gen-docs probe-release dashboards-png
+.PHONY: release modules releases prepare quick all help build check lint test test-all test-rest test-long test-kernels test-arm64 race fleet js bench bench-million bench-peers bench-overload bench-keeper fuzz e2e soak soak-keeper soak-fleet soak-experiments referee soak-memory soak-health record-drills simulate run chat orders package image chart install clean deps gen gen-handover gen-docs probe-release dashboards-png
 
 all: check test ## format check, vet, build and "make test"
 
@@ -99,7 +99,7 @@ test-all: prepare ## all tests but the long ones; needs root on Debian, and inst
 test-rest:
 	@scripts/test.sh fleet e2e js+kernels
 
-test-long: deps ## the tests that take hours, as root: soak-fleet, soak-keeper, soak-experiments, simulate and fuzz, or those in LONG
+test-long: deps ## the tests that take hours, as root: soak-fleet, soak-keeper, soak-experiments, referee, simulate and fuzz, or those in LONG
 	@$(MAKE) --no-print-directory -k -j1 $(LONG)
 
 race: build ## the same as "make test RACE=1"
@@ -124,6 +124,9 @@ soak-fleet: build ## long faults, a disaster, and random faults for NEMESIS (3m)
 
 soak-experiments: build ## checks that an experiment finds a shadow that uses 20 % more CPU, that harmless changes pass, and counts the right verdicts in 40 experiments on demo traffic
 	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run 'TestTeeHandicapIsFound|TestTeeOnTheDemo|TestTeePassesHarmlessChanges' -v ./pushctl/e2e
+
+referee: build ## compares status, top, why, rollouts and experiments with the clients' own records, from SEED (the time); 20 minutes on an idle machine
+	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -timeout 0 -run TestScore -v ./internal/referee/e2e -referee.seed $(or $(SEED),$(shell date +%s))
 
 soak-memory: build ## three nodes with reconnects, rooms and stored messages for two hours; fails if memory grows
 	BIN=$(CURDIR)/bin $(GO) test -timeout 0 -run '^$$' -bench Endurance -benchtime 1x -v ./pushd/cluster/e2e

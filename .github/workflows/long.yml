@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        target: [soak-fleet, soak-keeper, soak-experiments, simulate, fuzz] # the parts of "make test-long"
+        target: [soak-fleet, soak-keeper, soak-experiments, referee, simulate, fuzz] # the parts of "make test-long"
     runs-on: ubuntu-latest
     timeout-minutes: 300
     container:

@@ -27,6 +27,7 @@ type habits struct {
 	wrongKey   bool          // the login service signs with an unknown key
 	noRights   bool          // its tokens allow no group
 	cutOff     bool          // its attempts to connect do not reach a node
+	blocked    bool          // it connects from 127.2.0.0/16
 	frozen     bool          // it reads nothing
 	noAcks     bool
 	gone       bool // its user has left
@@ -68,7 +69,13 @@ func newPhone(w *world, i int) *phone {
 func (p *phone) wants(group string) bool { return slices.Contains(p.groups, group) }
 
 // address puts eight users into each network.
-func (p *phone) address() net.IP { return net.IPv4(127, 1, byte(p.index/8), byte(1+p.index%8)) }
+func (p *phone) address() net.IP {
+	provider := byte(1)
+	if p.get().blocked {
+		provider = 2
+	}
+	return net.IPv4(127, provider, byte(p.index/8), byte(1+p.index%8))
+}
 
 func (p *phone) get() habits {
 	p.mu.Lock()

@@ -8,7 +8,6 @@ import (
 	random "math/rand/v2"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -55,13 +54,9 @@ func faults() []fault {
 		{name: "cannot log in", set: reconnectWith(func(h *habits) *bool { return &h.wrongKey })},
 		{name: "cannot reach a node", set: reconnectWith(func(h *habits) *bool { return &h.cutOff }), sticky: true},
 		{name: "cannot subscribe", set: reconnectWith(func(h *habits) *bool { return &h.noRights }), sticky: true},
-		{name: "are blocked", sticky: true, set: func(_ *world, p *phone, _ bool) { p.drop(false) }, prepare: func(w *world, victims []*phone) {
-			var addresses []string
-			for _, p := range victims {
-				addresses = append(addresses, p.address().String())
-			}
+		{name: "are blocked", sticky: true, set: reconnectWith(func(h *habits) *bool { return &h.blocked }), prepare: func(w *world, _ []*phone) {
 			for _, n := range w.fleet {
-				w.setOn(n, "conns.deny", strings.Join(addresses, ","))
+				w.setOn(n, "conns.deny", "127.2.0.0/16")
 			}
 		}},
 		{name: "lose messages in full queues", set: mark, prepare: func(w *world, victims []*phone) {

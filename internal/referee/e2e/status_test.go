@@ -101,7 +101,7 @@ func (r *ruling) askDelay(w *world, since time.Time, victims []*phone) {
 	}
 	var both sync.WaitGroup
 	both.Go(func() { w.ask(&why, "why", p.user, "--for", "1s", "--no-probe") })
-	w.ask(&top, "top", "--by", "wait", "--where", fmt.Sprintf("user == %q", p.user))
+	w.askNode(p.home, &top, "top", "--by", "wait", "--where", fmt.Sprintf("user == %q", p.user))
 	r.delay = w.records.delay(p, since, time.Now())
 	both.Wait()
 	seconds := func(s float64) time.Duration { return time.Duration(s * 1e9) }

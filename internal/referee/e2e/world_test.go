@@ -209,6 +209,14 @@ func (w *world) ask(into any, args ...string) {
 	}
 }
 
+// askNode is like ask, for one node.
+func (w *world) askNode(n *node, into any, args ...string) {
+	out, err := n.Command(w.ctx, w.programs, append(args, "-o", "json")...).Output()
+	if err = errors.Join(err, json.Unmarshal(out, into)); err != nil {
+		w.t.Logf("pushctl %v: %v\n%s", args, err, out)
+	}
+}
+
 // setOn changes a knob on one node, without the keepers.
 func (w *world) setOn(n *node, knob, value string) {
 	if _, err := n.api.SetKnob(w.ctx, knob, pushdapi.KnobSet{Value: value}); err != nil && w.ctx.Err() == nil {
