@@ -157,6 +157,15 @@ func (a *assessment) assessFailure(id key, e *effect, failures []*series) {
 	if e.state || !e.sudden || h.share >= open.Share { // the harm of its first burst continues
 		describeFailure(open, e, h, risen, steps)
 		open.Evidence += a.contrast(open, e)
+		a.countReceivers(open)
+	}
+}
+
+// countReceivers adds the users to an incident of refused messages. The members of groups are not known.
+func (a *assessment) countReceivers(open *entry) {
+	if s := a.series[pushdapi.UnsentKey(open.ID.Part)]; open.ID.Kind == pushdapi.RequestPublish && s != nil && len(s.users) > 0 {
+		open.Users = int64(math.Round(pushdapi.SketchCount(s.users)))
+		open.Message += "; about " + units.Plural(open.Users, "user") + " missed messages"
 	}
 }
 

@@ -161,3 +161,12 @@ func TestOneNodeIsJudgedWithoutItsBlockedClients(t *testing.T) {
 	f(key{Kind: pushdapi.RequestBlocked, Reason: "denied"}, 30, 0, 0)
 	f(key{Kind: pushdapi.RequestClose, Reason: "gone"}, 2, 0, 0)
 }
+
+func TestRefusedMessagesCountTheirReceivers(t *testing.T) {
+	r, base := newReplay(), nodeWith("gw-1", 40, 40).with(key{Kind: pushdapi.RequestPublish, Part: "shop"}, 50, 0)
+	r.expect(t, 20, none, base)
+	refusing := base.with(key{Kind: pushdapi.RequestPublish, Part: "shop", Reason: "oversize"}, 50, 0).with(pushdapi.UnsentKey("shop"), 50, 12)
+	if got := r.expect(t, 4, `of the token shop are refused; about 12 users missed messages`, refusing); got.Incidents[0].Users != 12 {
+		t.Errorf("the incident has %d users, want 12", got.Incidents[0].Users)
+	}
+}

@@ -19,6 +19,8 @@ type Server struct {
 	Dropped  func() []string      // former nodes that may still have clients; set with Others
 	Jobs     *jobs.Jobs           // set if the broker has a store
 	Dispatch *dispatch.Dispatcher // nil if no node is named to clients
+	// OnRefusal is called for each user to whom a refused message was addressed. It may be nil.
+	OnRefusal func(token, user string)
 
 	broker   *broker.Broker
 	buffers  buffers

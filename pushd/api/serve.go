@@ -192,6 +192,19 @@ func (p *Server) accept(g *access.Grant, text []byte, m *message.Message, all bo
 	if err := message.Parse(text, m); err != nil {
 		return err
 	}
+	err := p.admit(g, m, all)
+	if err != nil && p.OnRefusal != nil {
+		if m.User.Given() {
+			p.OnRefusal(tokenName(g), string(m.User.Val))
+		}
+		for _, user := range m.Users[:min(len(m.Users), int(p.broker.Knobs.UsersMax.Get()))] {
+			p.OnRefusal(tokenName(g), string(user.Val))
+		}
+	}
+	return err
+}
+
+func (p *Server) admit(g *access.Grant, m *message.Message, all bool) error {
 	if err := p.broker.Check(m, all); err != nil {
 		return err
 	}

@@ -198,6 +198,7 @@ func (n *Node) buildBroker() {
 	n.publish = broker.New(c)
 	n.loops.Publisher = n.publish
 	n.api = api.New(n.publish)
+	n.api.OnRefusal = n.shared.Meters.Outcomes.Unsent
 	n.api.Node = n.cfg.NodeName
 	if n.fleet == nil {
 		return

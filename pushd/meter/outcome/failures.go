@@ -20,6 +20,15 @@ func (m *Meter) Failed(kind, app, reason string, c Client) {
 	m.fail(pushdapi.SeriesKey{Kind: kind, App: app, Reason: reason}, c, hash)
 }
 
+// Unsent counts a user who does not get a message, because the server API has refused it.
+func (m *Meter) Unsent(token, user string) {
+	c := Client{User: user}
+	hash := hashesOf(c)
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.fail(pushdapi.UnsentKey(token), c, hash)
+}
+
 // Tested counts a test message or a test login on a path. reason is empty for a success.
 func (m *Meter) Tested(path, reason, detail string) {
 	m.mu.Lock()
