@@ -130,7 +130,8 @@ func (a *assessment) assessFailure(id key, e *effect, failures []*series) {
 	}
 	h, displaced := a.measure(e, risen, steps), a.displaced(id, e, steps)
 	harmful := a.isHarmful(e, h, risen, open != nil)
-	if !harmful && displaced == nil {
+	nobodyMissing := displaced == nil || e.requests == "" && a.shortfall(e, displaced).failed < 0.5
+	if !harmful && nobodyMissing {
 		a.noticeUntested(id, risen)
 		return
 	}
