@@ -30,10 +30,10 @@ var (
 	// hashNames matches names such as #general that end a list, or follow each other. Even if they are meant as a
 	// comment, they admit nothing but themselves.
 	hashNames = regexp.MustCompile(`(?:\s+` + hashName + `)+\s*$|(?:^|,)\s*` + hashName + `(?:\s+` + hashName + `)+`)
-	// brokenName matches a name or a prefix that a blank has cut in two, such as "news: *" or "shop: news".
+	// brokenName matches a name or a prefix that a blank has cut in two, such as "news: *", "shop: news" or "staff\ party".
 	brokenName = regexp.MustCompile(`[^\s,]+` + blanks + `[:./_-]?\*+(?:[\s,]|$)` +
 		`|(?:^|[\s,])\*+` + blanks + `[^\s,]+` +
-		`|[^\s,]*[^\s,:]:` + blanks + `[^\s,]+`)
+		`|[^\s,]*(?:[^\s,:]:|\\)` + blanks + `[^\s,]+`)
 	// misplacedQuote matches the remains of an array that is not JSON, such as ['a', 'b'], [a, b] or "a b", c.
 	misplacedQuote = regexp.MustCompile(`(?:^|[\s,])\[?["']|"\]?(?:[\s,]|$)|^\s*\[[^\]]*[\s,]`)
 	// patternAndMore matches a prefix that is followed by another word.

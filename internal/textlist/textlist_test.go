@@ -29,7 +29,7 @@ func TestNewLists(t *testing.T) {
 	f("ann's, [eu]news", "ann's|[eu]news")
 	f(` ["staff party", "a,b", "# c", ""] `, "staff party|a,b|# c")
 	f("[]", "")
-	for _, list := range []string{"news: *", "news *", "news:\u00a0*", "news :*", "* news", "shop: news", "#a #not staff", "news #was,staff",
+	for _, list := range []string{"news: *", "news *", "news:\u00a0*", "news :*", "* news", "shop: news", `staff\ party`, "#a #not staff", "news #was,staff",
 		`["a staff b"`, `["a", 1]`, `['a', 'b']`, "[a, staff, b]", `"a staff b", c`, `["a"] # not staff`, `["::ffff:10.0.0.0/8"]`} {
 		f(list, "refused")
 	}
