@@ -273,7 +273,10 @@ func effectRow(e *verdict.Effect) []table.Text {
 	level := func(v float64) table.Text { return table.Text{S: e.Metric.Value(v)} }
 	production, interval := level(e.Production), e.Interval()
 	if e.Owed > 0 {
-		production, interval = table.Text{S: units.Dash}, "exact"
+		interval = "exact"
+	}
+	if e.Owed > 0 || rank(&e.Metric) == 0 { // production's clients are not ours to ask
+		production = table.Text{S: units.Dash}
 	}
 	return []table.Text{{S: table.Safe(e.Metric.Title), Mark: name}, production, level(e.Control), level(e.Treatment),
 		{S: e.Signed(e.Change)}, {S: interval, Mark: table.Faint}, {S: word(e) + size(e), Mark: look(e).mark}, {S: seen, Mark: table.Faint}}

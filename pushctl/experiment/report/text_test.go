@@ -74,7 +74,7 @@ func TestTextOfWhatWentWrong(t *testing.T) {
 		"stopped after 5m30s (production_cpu): production took 4.1 % more CPU",
 		"NOT RESTORED: gc.percent on gw-shadow",
 		"gw-shadow was not started with --shadow",
-		"FAIL after 10m: clients lose a further 1.0 % of their messages",
+		"FAIL after 10m: the node counts a further 1.0 % of the clients' messages",
 	} {
 		if !strings.Contains(s, want) {
 			t.Errorf("no %q in\n%s", want, s)

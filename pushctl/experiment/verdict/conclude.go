@@ -63,7 +63,7 @@ func (v *Verdict) failClients(harm *Effect, cause string) {
 	case Received:
 		v.Why = "clients lose " + share + " of their messages"
 	case Drops:
-		v.Why = "clients lose a further " + share + " of their messages"
+		v.Why = "the node counts a further " + share + " of the clients' messages as lost"
 	case Timely:
 		v.Why = "clients receive a further " + share + " of their messages more than 1 s late"
 	default:
