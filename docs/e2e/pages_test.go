@@ -61,7 +61,7 @@ var assumptions = map[string]assumed{
 		},
 		replace: shortDemo,
 		outcome: []string{
-			"pushctl why u-1 --for 2s | grep -q '^The client '",
+			"pushctl why u-1 --for 2s | grep -q '^Messages arrive .* late. The client '",
 			"pushctl top --by wait | grep -Eq ' u-1 +ws +64 '",
 		},
 	},
