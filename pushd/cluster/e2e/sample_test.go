@@ -36,7 +36,9 @@ func sampleOf050() sample {
 	return sample{testrelease.V050, "IIGXB5BL2WY3YAPWBMU36DBWSP", "oc74kowukjc0241p-0-1798715250876008", time.Date(2027, 12, 31, 0, 0, 0, 0, time.UTC)}
 }
 
-func (s sample) file(name string) string { return "../../../internal/compat/testdata/" + s.commit + "/" + name }
+func (s sample) file(name string) string {
+	return "../../../internal/compat/testdata/" + s.commit + "/" + name
+}
 
 func TestHostOfRelease040Opens(t *testing.T) { openSample(t, sampleOf040()) }
 
