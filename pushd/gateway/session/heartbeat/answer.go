@@ -64,13 +64,24 @@ func (h *Heartbeat) Ask(to push.Handle) {
 	}
 }
 
-// Answered records a pong.
+// Answered records a pong. A client that answers late while it gets messages is pinged again at once, so it counts as
+// behind until it answers in time.
 func (h *Heartbeat) Answered(slot uint32) {
 	s := &h.states[slot]
-	if s.pingedAt != 0 {
-		s.pongDelay = uint16(min((h.conns.NowMS-s.pingedAt)/pongDelayUnit, math.MaxUint16))
-		s.pingedAt = 0
+	if s.pingedAt == 0 {
+		return
 	}
+	delay := h.conns.NowMS - s.pingedAt
+	s.pongDelay, s.pingedAt = uint16(min(delay/pongDelayUnit, math.MaxUint16)), 0
+	if c := h.conns.Conn(slot); delay >= lateLeast && c.State() == conn.StateOpen && h.isActive(c) {
+		h.conns.Fail(slot, c, service.Behind, "ping")
+		h.sendPing(slot, c)
+	}
+}
+
+// isActive reports whether a connection has been sent a message recently.
+func (h *Heartbeat) isActive(c *conn.Conn) bool {
+	return h.queues.Window(&c.Queue) != nil && !h.queues.Idle(&c.Queue, h.conns.NowMS, activeMS)
 }
 
 // readsLate tells that a client is late with messages, though its host is
@@ -106,8 +117,8 @@ func (h *Heartbeat) countUnanswered(slot uint32) {
 func (h *Heartbeat) Behind(slot uint32) time.Duration {
 	src := stats.Source{Cols: h.conns.Cols, Late: h.Late()}
 	late := max(src.Cols.Unacked(slot).AgeMS, uint32(1000*src.ReadsLate(slot, h.conns.NowMS)))
-	if since := h.states[slot].pingedAt; since != 0 {
-		late = max(late, h.conns.NowMS-since)
+	if h.states[slot].pingedAt != 0 {
+		late = max(late, h.LateBy(slot))
 	}
 	if late < lateLeast {
 		return 0

@@ -46,3 +46,36 @@ func TestClientThatReadsLateIsFound(t *testing.T) {
 	<-read
 	idle.Close()
 }
+
+// A client behind a slow proxy answers every ping, but late. It gets too few messages to be pinged as a busy client.
+func TestClientStaysBehindUntilItAnswersInTime(t *testing.T) {
+	t.Parallel()
+	r := sessiontest.New(t)
+	c := r.RawWS("user=u")
+	defer c.Close()
+	behind := func() bool { return r.Heartbeat.Behind(1) > 0 }
+	awaitPing := func() {
+		for {
+			f, err := wstest.ReadFrame(c.Reader)
+			if err != nil {
+				t.Fatal(err)
+			}
+			if f.Op == wstest.PingOp {
+				return
+			}
+		}
+	}
+	pong := func() { _, _ = c.Conn.Write(wstest.Frame(true, 0, wstest.PongOp, "")) }
+	r.Send("u", `"x"`, slab.Meta{})
+	r.Do(func() { r.Heartbeat.SendPing(1, r.Conns.Conn(1)) })
+	awaitPing()
+	r.Eventually("an overdue answer", behind)
+	pong()
+	awaitPing()
+	r.Do(func() {
+		if !behind() {
+			t.Error("a late answer has ended the delay")
+		}
+	})
+	r.Eventually("an answer in time", func() bool { pong(); return !behind() })
+}

@@ -116,8 +116,7 @@ func (h *Heartbeat) watchSocket(slot uint32, c *conn.Conn, info *unix.TCPInfo) {
 	if info.Unacked == 0 && info.Notsent_bytes == 0 {
 		return
 	}
-	idle := h.queues.Window(&c.Queue) == nil || h.queues.Idle(&c.Queue, h.conns.NowMS, activeMS)
-	if idle && info.Notsent_bytes == 0 {
+	if !h.isActive(c) && info.Notsent_bytes == 0 {
 		return
 	}
 	s, f := &h.sockets, flight{conn: h.conns.Handle(slot)}
