@@ -46,22 +46,26 @@ func (e *experiment) compareDrivers(in *verdict.Input, tried *side) {
 	}
 	control := e.control.driver.Counts()
 	in.Unshared = math.Abs(float64(counts.Torn)-float64(control.Torn)) / conns
+	in.RefusesMore = exceeds(refusedPublishes(&control), refusedPublishes(&counts))
 	in.Cause = cause(&control, &counts, e.control.state().last, tried.state().last)
+}
+
+// exceeds reports whether a count is clearly larger than another.
+func exceeds(before, after uint64) bool { return after > before+before/4+1 }
+
+func refusedPublishes(c *drive.Counts) uint64 {
+	by := c.Dropped[teewire.KindPublish.String()]
+	return by[drive.DropRefused] + by[drive.DropLost]
 }
 
 // cause says what the tried shadow did clearly more often than the control. It only explains a verdict.
 func cause(control, tried *drive.Counts, controlNode, triedNode *pushdapi.Stats) string {
-	exceeds := func(before, after uint64) bool { return after > before+before/4+1 }
-	refused := func(c *drive.Counts) uint64 {
-		by := c.Dropped[teewire.KindPublish.String()]
-		return by[drive.DropRefused] + by[drive.DropLost]
-	}
 	switch {
 	case exceeds(control.Failed, tried.Failed):
 		return "their connections are refused"
 	case exceeds(control.Lost, tried.Lost):
 		return "their connections are closed"
-	case exceeds(refused(control), refused(tried)):
+	case exceeds(refusedPublishes(control), refusedPublishes(tried)):
 		return "publishes are refused"
 	case controlNode.Service == nil || triedNode.Service == nil:
 		return ""

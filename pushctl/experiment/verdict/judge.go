@@ -200,6 +200,8 @@ func (c *comparison) blindSpot() string {
 	switch {
 	case queues && c.in.Method == Alternating && c.in.QueueKnob:
 		return "queues carry over between the windows of one shadow"
+	case c.Messages && c.in.RefusesMore:
+		return "the tried shadow refuses some publishes that the control accepts"
 	case c.Messages && c.in.LostConns > clearShare:
 		return "the shadow closed connections, which then miss the windows of both arms"
 	case c.Exact && c.in.QueueKnob && c.queues.missed:

@@ -56,6 +56,15 @@ func TestClientsDecideFirst(t *testing.T) {
 	f(none, none, none, 120, Inconclusive, "possible in received")
 }
 
+func TestRareRefusalsDoNotPass(t *testing.T) {
+	none := func(int) float64 { return 0 }
+	in := served(func(int) float64 { return 100 }, none, none)
+	in.RefusesMore = true
+	if v, _, _ := watch(in); v.Result != Inconclusive {
+		t.Errorf("%s: %s", v.Result, v.Why)
+	}
+}
+
 func TestHarmlessChangePassesEarly(t *testing.T) {
 	for seed := range uint64(20) {
 		v, seconds, _ := watch(simulation{method: SideBySide, seconds: 120, limit: 1024, slow: 2}.input(seed))

@@ -133,6 +133,7 @@ type Input struct {
 	Unexercised string  // why the traffic cannot show that the treatment is harmless; empty if it can
 	Cause       string  // why the tried shadow's clients may be worse off
 	Unshared    float64 // share of the connections that were replayed on only one of two shadows
+	RefusesMore bool    // the tried shadow has refused publishes that the control accepted
 	LostConns   float64 // share of the connections that an alternating shadow has refused or closed
 }
 
