@@ -23,6 +23,7 @@ type harm struct {
 	failed, of float64 // users, or requests of one part
 	enough     bool    // there are too many for chance
 	share      float64 // of the application's users, or of all requests
+	app        string  // the application whose refused messages the other fields count, if it is not that of the token
 }
 
 func (h harm) exceeds(share float64) bool { return h.enough && h.failed > share*h.of }
@@ -80,6 +81,8 @@ func (a *assessment) measureRequests(e *effect, failures []*series, steps int) (
 	switch {
 	case id.Kind == pushdapi.RequestPublish && id.App != "":
 		h.share = h.failed / (h.failed + a.of(key{Kind: kindPublished, App: id.App}).last(steps).sum())
+	case id.Kind == pushdapi.RequestPublish && id.Part != unknownToken:
+		h = a.worstApp(h, id.Part, steps)
 	case id.Kind == pushdapi.RequestTest:
 		// A firewall may always keep the nodes from the public address and from each other's API.
 		inside := id.Part == pushdapi.TestRoute || id.Part == pushdapi.TestStore
@@ -158,15 +161,7 @@ func (a *assessment) assessFailure(id key, e *effect, failures []*series) {
 	if e.state || !e.sudden || h.share >= open.Share { // the harm of its first burst continues
 		describeFailure(open, e, h, risen, steps)
 		open.Evidence += a.contrast(open, e)
-		a.countReceivers(open)
-	}
-}
-
-// countReceivers adds the users to an incident of refused messages. The members of groups are not known.
-func (a *assessment) countReceivers(open *entry) {
-	if s := a.series[pushdapi.UnsentKey(open.ID.Part)]; open.ID.Kind == pushdapi.RequestPublish && s != nil && len(s.users) > 0 {
-		open.Users = int64(math.Round(pushdapi.SketchCount(s.users)))
-		open.Message += "; about " + units.Plural(open.Users, "user") + " missed messages"
+		a.describeUnsent(open, h)
 	}
 }
 

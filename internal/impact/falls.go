@@ -52,8 +52,9 @@ func (a *assessment) remaining(k key) float64 {
 }
 
 // excess returns how many more events than usual the series of a kind have had in the window.
-func (a *assessment) excess(kind, app string) float64 {
-	k := key{Kind: kind, App: app}
+func (a *assessment) excess(kind, app string) float64 { return a.excessOf(key{Kind: kind, App: app}) }
+
+func (a *assessment) excessOf(k key) float64 {
 	return a.of(k).last(a.known).sum() - a.usualOf(k)*float64(a.known)
 }
 
@@ -166,10 +167,23 @@ func (a *assessment) assessUsers(k key) {
 		}
 	}
 	if abrupt && a.unserved(k.App) && !a.left(k.App) && !returning {
-		a.beginFall(k, codeClientsGone, "pushctl check URL", "their connections ended, and no attempt to return reaches a node; check DNS, the load balancer, the firewall and the login service")
+		next, evidence := a.whyGone(k.App)
+		a.beginFall(k, codeClientsGone, next, evidence)
 		return
 	}
 	a.notice(k, codeConnectionsFalling, "pushctl closed", "connections fell from %s to %s", units.Count(int64(a.usualOf(k)+0.5)), units.Count(int64(a.of(k).now())))
+}
+
+// whyGone explains missing users. Clients may give up after one refusal, which is too brief for an incident of its own.
+func (a *assessment) whyGone(app string) (next, evidence string) {
+	for _, s := range a.sorted() {
+		e := effectOf(s.Kind)
+		if e != nil && s.Reason != "" && (s.App == app || s.App == "") && (e.beforeLogin || s.Kind == pushdapi.RequestCommand) &&
+			s.Kind != pushdapi.RequestInvalid && 2*a.excessOf(s.key) >= a.missing(app) {
+			return "pushctl closed", fmt.Sprintf("%s with the reason %q, and the clients gave up%s", e.counted, s.Reason, explain(s.Kind, s.Reason, s.detail))
+		}
+	}
+	return "pushctl check URL", "their connections ended, and no attempt to return reaches a node; check DNS, the load balancer, the firewall and the login service"
 }
 
 // assessReach finds messages that no longer reach the users, although these are connected.

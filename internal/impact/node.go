@@ -8,12 +8,15 @@ import (
 
 // This file judges one node by itself, for guards and rollouts. Users whom an operator blocks are no harm there.
 
-// UnservedShare returns the share of a node's users who are unserved now, or were locked out or cut off in the last
-// 30 s. It is 0 if that is only one of several users.
+// UnservedShare returns the share of a node's users who are unserved now, or in the last 30 s were locked out, were cut
+// off or missed a refused message. It is 0 if that is only one of several users.
 func UnservedShare(s *pushdapi.Stats) float64 {
 	var all, away pushdapi.Numbers
 	for _, failure := range s.Failures {
 		e := effectOf(failure.Kind)
+		if failure.Kind == pushdapi.RequestUnsent {
+			all = pushdapi.AddToSketch(all, failure.Users...)
+		}
 		if e == nil || e.requests != "" || failure.Kind == pushdapi.RequestBlocked || routine(failure.SeriesKey) || failure.Reason == "kicked" {
 			continue
 		}

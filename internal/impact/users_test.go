@@ -3,6 +3,7 @@ package impact
 import (
 	"regexp"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -165,8 +166,42 @@ func TestOneNodeIsJudgedWithoutItsBlockedClients(t *testing.T) {
 func TestRefusedMessagesCountTheirReceivers(t *testing.T) {
 	r, base := newReplay(), nodeWith("gw-1", 40, 40).with(key{Kind: pushdapi.RequestPublish, Part: "shop"}, 50, 0)
 	r.expect(t, 20, none, base)
-	refusing := base.with(key{Kind: pushdapi.RequestPublish, Part: "shop", Reason: "oversize"}, 50, 0).with(pushdapi.UnsentKey("shop"), 50, 12)
+	refusing := base.with(key{Kind: pushdapi.RequestPublish, Part: "shop", Reason: "oversize"}, 50, 0).with(key{Kind: pushdapi.RequestUnsent, Part: "shop", Reason: "refused"}, 50, 12)
 	if got := r.expect(t, 4, `of the token shop are refused; about 12 users missed messages`, refusing); got.Incidents[0].Users != 12 {
 		t.Errorf("the incident has %d users, want 12", got.Incidents[0].Users)
+	}
+}
+
+func TestSmallApplicationOfASharedTokenIsJudgedByItsOwnMessages(t *testing.T) {
+	r := newReplay()
+	base := nodeWith("gw-1", 106, 106).withApp("shop", 100).withApp("chat", 6).with(key{Kind: pushdapi.RequestPublish, Part: "all"}, 500, 0)
+	r.expect(t, 20, none, base.with(key{Kind: kindPublished, App: "chat"}, 10, 0))
+	refusing := base.with(key{Kind: pushdapi.RequestPublish, Part: "all", Reason: "oversize"}, 10, 0).
+		with(key{Kind: pushdapi.RequestUnsent, App: "chat", Part: "all", Reason: "refused"}, 10, 6)
+	got := r.expect(t, 5, `^critical publishes_refused.*100 % of the messages for chat are refused; about 6 users`, refusing)
+	if got.Incidents[0].App != "chat" {
+		t.Errorf("the incident belongs to %q", got.Incidents[0].App)
+	}
+}
+
+func TestGuardCountsTheReceiversOfRefusedMessages(t *testing.T) {
+	s := &pushdapi.Stats{}
+	s.Online = map[string]pushdapi.Online{"": {Users: 24}}
+	s.Failures = []pushdapi.Series{{SeriesKey: key{Kind: pushdapi.RequestUnsent, Reason: "refused"}, Users: sketchOf(6)}}
+	if got := UnservedShare(s); got != 0.25 {
+		t.Errorf("got %v, want 6 of 24 users", got)
+	}
+}
+
+func TestUsersWhoGaveUpAfterARefusalAreExplainedByIt(t *testing.T) {
+	serving := func(users uint32) node {
+		return nodeWith("gw-1", users, users).with(key{Kind: kindPublished}, 100, 0).with(key{Kind: kindDelivered}, 5*users/2, 0)
+	}
+	r := newReplay()
+	r.expect(t, 30, none, serving(40))
+	r.expect(t, 1, ``, serving(20).with(key{Kind: pushdapi.RequestConnect, Reason: "signature"}, 20, 20))
+	got := r.expect(t, 4, `20 of the usual 40 users are missing`, serving(20))
+	if evidence := got.Incidents[0].Evidence; !strings.Contains(evidence, `"signature"`) {
+		t.Errorf("the likely cause is %q", evidence)
 	}
 }

@@ -28,16 +28,11 @@ const (
 	RequestAPISilent   = "api_silent"   // open connections of back ends that answer no TCP keepalive probe
 	RequestSlowLogin   = "slow_login"   // logins that take over 2 s, or are abandoned
 	RequestSlowPublish = "slow_publish" // likewise, requests of back ends
-	RequestUnsent      = "unsent"       // messages to users that the server API refuses, by token
+	RequestUnsent      = "unsent"       // messages that the server API refuses, by token and by the application of their receivers
 	RequestDelay       = "delay"        // clients that are written a message over 1 s after it was published
 	RequestLate        = "late"         // clients that do not read or answer in time
 	RequestTest        = "test"         // the nodes' own test messages and logins; see TestRoute
 )
-
-// UnsentKey names the series with the users whom the refused messages of a token were addressed to.
-func UnsentKey(token string) SeriesKey {
-	return SeriesKey{Kind: RequestUnsent, Part: token, Reason: "refused"}
-}
 
 // RatedRequests returns the requests that have a success rate, in the order of a client's life.
 func RatedRequests() []string {

@@ -19,8 +19,8 @@ type Server struct {
 	Dropped  func() []string      // former nodes that may still have clients; set with Others
 	Jobs     *jobs.Jobs           // set if the broker has a store
 	Dispatch *dispatch.Dispatcher // nil if no node is named to clients
-	// OnRefusal is called for each user to whom a refused message was addressed. It may be nil.
-	OnRefusal func(token, user string)
+	// OnRefusal is told for which application and which users a refused message was meant. It may be nil.
+	OnRefusal func(token, app string, users []string)
 
 	broker   *broker.Broker
 	buffers  buffers

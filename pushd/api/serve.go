@@ -193,13 +193,8 @@ func (p *Server) accept(g *access.Grant, text []byte, m *message.Message, all bo
 		return err
 	}
 	err := p.admit(g, m, all)
-	if err != nil && p.OnRefusal != nil {
-		if m.User.Given() {
-			p.OnRefusal(tokenName(g), string(m.User.Val))
-		}
-		for _, user := range m.Users[:min(len(m.Users), int(p.broker.Knobs.UsersMax.Get()))] {
-			p.OnRefusal(tokenName(g), string(user.Val))
-		}
+	if err != nil {
+		p.reportRefusal(g, m)
 	}
 	return err
 }

@@ -5,6 +5,7 @@ import (
 	"net/http"
 
 	"github.com/pushfleet/pushfleet/pushd/api/access"
+	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
 )
 
@@ -24,4 +25,19 @@ func countRefusal(ctx context.Context, w http.ResponseWriter) {
 	if code := w.Header()[access.CodeHeader]; len(code) > 0 {
 		traffic.From(ctx).Refused(tokenName(access.From(ctx)), code[0], w.Header().Get(access.MessageHeader))
 	}
+}
+
+// reportRefusal calls OnRefusal. A message to several applications counts for the first.
+func (p *Server) reportRefusal(g *access.Grant, m *message.Message) {
+	if p.OnRefusal == nil {
+		return
+	}
+	var users []string
+	if m.User.Given() {
+		users = append(users, string(m.User.Val))
+	}
+	for _, user := range m.Users[:min(len(m.Users), int(p.broker.Knobs.UsersMax.Get()))] {
+		users = append(users, string(user.Val))
+	}
+	p.OnRefusal(tokenName(g), p.broker.FirstApp(m), users)
 }

@@ -68,6 +68,14 @@ func (p *Broker) Admit(m *message.Message) error {
 	return nil
 }
 
+// FirstApp returns the name of the application of a message's first receiver, or "".
+func (p *Broker) FirstApp(m *message.Message) string {
+	for a := range p.appsOf(m) {
+		return a.Name
+	}
+	return ""
+}
+
 // countAccepted counts a message for its applications, once it can no longer be refused.
 func (p *Broker) countAccepted(m *message.Message) {
 	if p.Apps.Any() {

@@ -20,13 +20,17 @@ func (m *Meter) Failed(kind, app, reason string, c Client) {
 	m.fail(pushdapi.SeriesKey{Kind: kind, App: app, Reason: reason}, c, hash)
 }
 
-// Unsent counts a user who does not get a message, because the server API has refused it.
-func (m *Meter) Unsent(token, user string) {
-	c := Client{User: user}
-	hash := hashesOf(c)
+// Unsent counts a message that the server API has refused, and the users who do not get it.
+func (m *Meter) Unsent(token, app string, users []string) {
+	var sketch pushdapi.Numbers
+	for _, user := range users {
+		sketch = pushdapi.AddToSketch(sketch, hashesOf(Client{User: user}).name)
+	}
+	k := pushdapi.SeriesKey{Kind: pushdapi.RequestUnsent, App: app, Part: token, Reason: "refused"}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.fail(pushdapi.UnsentKey(token), c, hash)
+	m.fail(k, Client{}, hashes{})
+	m.failures[k].users[0] = pushdapi.AddToSketch(m.failures[k].users[0], sketch...)
 }
 
 // Tested counts a test message or a test login on a path. reason is empty for a success.
