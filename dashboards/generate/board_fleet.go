@@ -77,8 +77,8 @@ func timely(title, prefix, sum, legend string) object {
 	rate := func(what string) string {
 		return sum + ` (rate(` + prefix + `_` + what + `_total$S[$__rate_interval]))`
 	}
-	return graph(title, look{unit: "percentunit", percent: true, about: "Share of the messages that were owed to clients. Lost messages count as late."},
-		line{rate("timely") + ` / (` + rate("owed") + ` > 0)`, legend})
+	return graph(title, look{unit: "percentunit", percent: true, about: "Share of the messages that were owed to clients. Lost messages count as late. It is 100 % while nothing is owed."},
+		line{`1 - (` + rate("owed") + ` - ` + rate("timely") + `) / clamp_min(` + rate("owed") + `, 1e-9)`, legend})
 }
 
 // affected is a line for each application. Every node reports the figures of the whole fleet.
