@@ -62,6 +62,7 @@ const (
 	flagUnserved                       // the slot is in Records.unserved
 	flagPaced                          // its messages have waited for broadcast.rate_max since it became unserved
 	flagCounted                        // the connection is in the census of users
+	FlagPinged                         // the heartbeat has pinged the silent client in the current interval
 )
 
 // Conn is the state of a connection that all parts need. It has 76 bytes and no pointers. Only its loop writes it.

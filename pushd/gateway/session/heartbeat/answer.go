@@ -17,7 +17,7 @@ import (
 // How late a client reads does not show here before the buffers of two kernels
 // are full, which may take a minute. The answer to a ping comes from behind
 // them: WebSocket clients that are sent much are asked for one every few
-// seconds, the others as often as the heartbeat asks.
+// seconds, the others once in a heartbeat interval.
 const (
 	lateLeast = 1000 // ms that an answer is due from which on a client is late
 	lateMax   = 1000 // clients of a loop that are tracked
@@ -73,15 +73,28 @@ func (h *Heartbeat) Answered(slot uint32) {
 	}
 	delay := h.conns.NowMS - s.pingedAt
 	s.pongDelay, s.pingedAt = uint16(min(delay/pongDelayUnit, math.MaxUint16)), 0
-	if c := h.conns.Conn(slot); delay >= lateLeast && c.State() == conn.StateOpen && h.isActive(c) {
+	if c := h.conns.Conn(slot); delay >= lateLeast && c.State() == conn.StateOpen && h.hadMessage(c, activeMS) {
 		h.conns.Fail(slot, c, service.Behind, "ping")
 		h.sendPing(slot, c)
 	}
 }
 
-// isActive reports whether a connection has been sent a message recently.
-func (h *Heartbeat) isActive(c *conn.Conn) bool {
-	return h.queues.Window(&c.Queue) != nil && !h.queues.Idle(&c.Queue, h.conns.NowMS, activeMS)
+// measureDelay ends each heartbeat interval of a connection with a ping, if it got messages and had none. A client that
+// keeps sending, as with acknowledgements or new tokens, needs no heartbeat, but only a ping shows its delay.
+func (h *Heartbeat) measureDelay(slot uint32, c *conn.Conn) {
+	interval, age := uint32(h.node.Knobs.Interval[c.Proto()].Get().Milliseconds()), h.conns.NowMS-c.Opened()
+	if age < interval || age%interval >= uint32(h.sweepTime.Milliseconds()) {
+		return
+	}
+	if c.Protocol().Duplex && !c.Is(conn.FlagPinged) && h.states[slot].pingedAt == 0 && h.hadMessage(c, interval) {
+		h.sendPing(slot, c)
+	}
+	c.Clear(conn.FlagPinged)
+}
+
+// hadMessage reports whether a connection has been sent a message in the last milliseconds.
+func (h *Heartbeat) hadMessage(c *conn.Conn, withinMS uint32) bool {
+	return h.queues.Window(&c.Queue) != nil && !h.queues.Idle(&c.Queue, h.conns.NowMS, withinMS)
 }
 
 // readsLate tells that a client is late with messages, though its host is

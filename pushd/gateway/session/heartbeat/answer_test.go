@@ -79,3 +79,31 @@ func TestClientStaysBehindUntilItAnswersInTime(t *testing.T) {
 	})
 	r.Eventually("an answer in time", func() bool { pong(); return !behind() })
 }
+
+func TestClientThatGetsMessagesIsPingedOnceInEachInterval(t *testing.T) {
+	t.Parallel()
+	f := func(keepsSending bool) {
+		t.Helper()
+		r := sessiontest.New(t)
+		r.RawWS("user=u")
+		r.Send("u", `"x"`, slab.Meta{})
+		const interval, tick, rounds = 25_000, 100, 4
+		r.Do(func() { // a clock of our own
+			before, window := r.Conns.Totals.Pings, r.Conns.Queues.Window(&r.Conns.Conn(1).Queue)
+			for range (rounds*interval + interval/2) / tick {
+				r.Conns.NowMS += tick
+				window.At = r.Conns.NowMS
+				r.Heartbeat.Sweep()
+				r.Heartbeat.Answered(1)
+				if keepsSending || r.Heartbeat.Pinged(1) {
+					r.Heartbeat.Received(1)
+				}
+			}
+			if pings := r.Conns.Totals.Pings - before; pings != rounds {
+				t.Errorf("keeps sending %v: %d pings in %d intervals", keepsSending, pings, rounds)
+			}
+		})
+	}
+	f(true)
+	f(false)
+}

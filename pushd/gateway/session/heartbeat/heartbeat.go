@@ -150,6 +150,7 @@ func (h *Heartbeat) beat(slot uint32, c *conn.Conn) {
 	case idle+h.sweepTime > h.node.Knobs.Interval[c.Proto()].Get()*time.Duration(1+h.states[slot].unanswered):
 		h.ping(slot, c) // at the next look it would be too late
 	}
+	h.measureDelay(slot, c)
 	if h.queues.Idle(&c.Queue, h.conns.NowMS, idleWindowMS) {
 		h.queues.FreeWindow(&c.Queue)
 	}
@@ -161,6 +162,7 @@ func (h *Heartbeat) ping(slot uint32, c *conn.Conn) {
 	if !h.sendPing(slot, c) {
 		return
 	}
+	c.Set(conn.FlagPinged)
 	if h.states[slot].pace != 0 && h.states[slot].unanswered == 0 {
 		h.adapt(slot, c)
 	}

@@ -116,7 +116,7 @@ func (h *Heartbeat) watchSocket(slot uint32, c *conn.Conn, info *unix.TCPInfo) {
 	if info.Unacked == 0 && info.Notsent_bytes == 0 {
 		return
 	}
-	if !h.isActive(c) && info.Notsent_bytes == 0 {
+	if !h.hadMessage(c, activeMS) && info.Notsent_bytes == 0 {
 		return
 	}
 	s, f := &h.sockets, flight{conn: h.conns.Handle(slot)}
