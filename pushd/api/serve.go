@@ -194,7 +194,7 @@ func (p *Server) accept(g *access.Grant, text []byte, m *message.Message, all bo
 	}
 	err := p.admit(g, m, all)
 	if err != nil {
-		p.reportRefusal(g, m)
+		p.reportRefusal(g, m, err)
 	}
 	return err
 }

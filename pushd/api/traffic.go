@@ -28,8 +28,12 @@ func countRefusal(ctx context.Context, w http.ResponseWriter) {
 }
 
 // reportRefusal calls OnRefusal. A message to several applications counts for the first.
-func (p *Server) reportRefusal(g *access.Grant, m *message.Message) {
+func (p *Server) reportRefusal(g *access.Grant, m *message.Message, err error) {
 	if p.OnRefusal == nil {
+		return
+	}
+	if codeOf(err) == "app_rate" { // publishers retry, so the users may still get the message
+		p.OnRefusal(tokenName(g), p.broker.FirstApp(m), nil)
 		return
 	}
 	var users []string
