@@ -18,7 +18,7 @@ func TestPipelinedFloodIsRefused(t *testing.T) {
 	f := func(target, body string) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
-			const requests = 400
+			const requests = 2000 // more than a burst that is always served
 			r := newRig(t, "publish.wait", "1s")
 			r.FakeLoops.Hold = true
 			mux := http.NewServeMux()

@@ -5,6 +5,8 @@ import "time"
 const (
 	// pipelineCrowd is the number of requests that may always wait on a connection.
 	pipelineCrowd = 64
+	// pipelineBurst is the number of requests that may wait while no further ones arrive, however slow the node is.
+	pipelineBurst = 1024
 	// pipelineLate is the wait from which a backlog that does not clear is an overload. It is longer than lateAfter,
 	// because a publisher that limits its open requests also has a backlog that never clears.
 	pipelineLate = 5 * time.Second
@@ -64,7 +66,8 @@ func (p *Pipeline) review(now time.Time, size, backlog int64) {
 	case elapsed < window:
 		return
 	default:
-		stuck := backlog > scale(p.served, late, elapsed) && scale(p.backlog-backlog, waitMax, elapsed) < backlog
+		floods := overloaded || backlog+p.served > p.backlog || backlog > pipelineBurst*size
+		stuck := floods && backlog > scale(p.served, late, elapsed) && scale(p.backlog-backlog, waitMax, elapsed) < backlog
 		if stuck && (p.stuck || overloaded) {
 			p.excess = backlog - max(size, scale(p.served, target, elapsed))
 			p.began, p.sampled, p.stuck = time.Time{}, time.Time{}, false

@@ -74,3 +74,15 @@ func TestPipelineThatKeepsUpIsNotRefused(t *testing.T) {
 	f("400 open requests", func(_ time.Duration, answered int) int { return answered + 400 }, 0)
 	f("400 open requests and a stall", func(_ time.Duration, answered int) int { return answered + 400 }, 8*time.Second)
 }
+
+func TestSmallBurstIsServedHoweverSlowly(t *testing.T) {
+	const size = 100
+	var p Pipeline
+	now := time.Now()
+	for waiting := int64(240); waiting > 0; waiting-- {
+		if p.Refuses(now, size, waiting > 1, func() int64 { return waiting * size }) {
+			t.Fatalf("refused with %d requests left", waiting)
+		}
+		now = now.Add(time.Second)
+	}
+}
