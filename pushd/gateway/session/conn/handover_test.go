@@ -10,7 +10,7 @@ import (
 func TestEachFlagIsCarriedOverOrRebuilt(t *testing.T) {
 	const (
 		converted = FlagGuest | FlagDeflate | FlagBackEnd // by Records.HandOver
-		rebuilt   = FlagTraced | FlagReadMore | FlagDead | FlagHeld | FlagSampled | FlagTorn | FlagFresh | FlagRelayed |
+		rebuilt   = FlagPinged | FlagTraced | FlagReadMore | FlagDead | FlagHeld | FlagSampled | FlagTorn | FlagFresh | FlagRelayed |
 			FlagListenerCheck | FlagNoTries | FlagMissed | flagDirty | flagPeer6 | flagUnserved | flagPaced | flagCounted
 	)
 	covered := converted | rebuilt
