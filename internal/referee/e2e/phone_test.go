@@ -186,14 +186,18 @@ func (p *phone) session(h habits) {
 	for {
 		for p.get().frozen && pause(p.w.ctx, 200*time.Millisecond) {
 		}
-		frame, err := ws.ReadFrame(in)
-		if err != nil || frame.Header.OpCode == ws.OpClose {
+		header, err := ws.ReadHeader(in)
+		if err != nil || header.OpCode == ws.OpClose {
 			return
 		}
-		if frame.Header.OpCode == ws.OpPing {
-			p.write(ws.OpPong, frame.Payload)
+		payload := make([]byte, header.Length)
+		if _, err := io.ReadFull(in, payload); err != nil {
+			return
+		}
+		if header.OpCode == ws.OpPing {
+			p.write(ws.OpPong, payload)
 		} else {
-			p.handle(frame.Payload)
+			p.handle(payload)
 		}
 	}
 }
