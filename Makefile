@@ -125,7 +125,7 @@ soak-fleet: build ## long faults, a disaster, and random faults for NEMESIS (3m)
 soak-experiments: build ## checks that an experiment finds a shadow that uses 20 % more CPU, that harmless changes pass, and counts the right verdicts in 40 experiments on demo traffic
 	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run 'TestTeeHandicapIsFound|TestTeeOnTheDemo|TestTeePassesHarmlessChanges' -v ./pushctl/e2e
 
-referee: build ## compares status, top, why, rollouts and experiments with the clients' own records, from SEED (the time); 20 minutes on an idle machine
+referee: build ## compares status, top, why, rollouts and experiments with the clients' own records, from SEED (the time); 30 minutes on an idle machine
 	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -timeout 0 -run TestScore -v ./internal/referee/e2e -referee.seed $(or $(SEED),$(shell date +%s))
 
 soak-memory: build ## three nodes with reconnects, rooms and stored messages for two hours; fails if memory grows

@@ -17,7 +17,7 @@ import (
 
 var (
 	firstSeed = flag.Uint64("referee.seed", 0, "the first seed of the long sets, which run only with this flag")
-	atOnce    = flag.Int("referee.parallel", 24, "how many worlds run at once")
+	atOnce    = flag.Int("referee.parallel", 15, "how many worlds run at once; 30 overload two cores, and the clients then raise alarms")
 )
 
 const (
