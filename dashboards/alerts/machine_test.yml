@@ -83,7 +83,7 @@ tests:
   - name: PushfleetGarbage is silent
     interval: 10s
     input_series:
-      - {series: 'go_gc_cpu_seconds_total{job="pushd", group="shop", instance="gw-1:7401"}', values: '0+2x80'}
+      - {series: 'go_gc_cpu_seconds_total{job="pushd", group="shop", instance="gw-1:7401"}', values: '0+0.5x80'}
       - {series: 'process_cpu_seconds_total{job="pushd", group="shop", instance="gw-1:7401"}', values: '0+10x80'}
     alert_rule_test:
       - alertname: PushfleetGarbage

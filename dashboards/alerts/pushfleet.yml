@@ -333,8 +333,9 @@ groups:
           runbook: "pushctl closed shows why clients disconnected; pushctl knob set accept.rate_max slows their reconnects"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetGarbage
+        # Marking on idle processors is not counted, so a collector that never rests shows about 10 %. A usual node has 1 %.
         expr: >
-          clamp_max(rate(go_gc_cpu_seconds_total{job=~"pushd|keeper"}[3m]) / rate(process_cpu_seconds_total{job=~"pushd|keeper"}[3m]), 1) > 0.25
+          rate(go_gc_cpu_seconds_total{job=~"pushd|keeper"}[3m]) / rate(process_cpu_seconds_total{job=~"pushd|keeper"}[3m]) > 0.06
           and rate(process_cpu_seconds_total{job=~"pushd|keeper"}[3m]) > 0.1
         for: 5m
         labels: {severity: ticket}
