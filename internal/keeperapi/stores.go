@@ -17,6 +17,16 @@ type Stores struct {
 	// Supersedes is set in a fleet that was restored from a backup to take the place of the old one.
 	Supersedes bool    `json:"supersedes,omitempty"`
 	Shards     []Store `json:"shards,omitempty"` // by name
+	// Losses has the latest reports of StoreOffer.Loss, oldest first.
+	Losses []Loss `json:"losses,omitempty" added:"6"`
+}
+
+// Loss records that a replaced directory may have confirmed messages after its replacement.
+type Loss struct {
+	ID         string `json:"id"` // see StoreOffer.Loss
+	Node       string `json:"node"`
+	Shard      string `json:"shard,omitempty"`
+	Generation uint64 `json:"generation"` // whose gap covers those messages
 }
 
 // Store is the record of one shard.
@@ -96,6 +106,13 @@ type StoreOffer struct {
 	Rebuild   bool `json:"rebuild,omitempty"`   // its replica is damaged, and the other two can supply all its streams
 	// Complete is the Store.Sealed or Replica.Filling after which the replica has had every confirmed message.
 	Complete uint64 `json:"complete,omitempty"`
+	// Loss identifies messages that the node may have confirmed in a replaced directory, until Stores.Losses has it.
+	Loss string `json:"loss,omitempty" added:"6"`
+}
+
+// HasLoss reports whether Losses has an ID. s may be nil.
+func (s *Stores) HasLoss(id string) bool {
+	return s != nil && slices.ContainsFunc(s.Losses, func(l Loss) bool { return l.ID == id })
 }
 
 // Of returns the record of a shard, which is empty if there is none. s may be nil.

@@ -12,6 +12,7 @@ func Reconcile(record *keeperapi.Stores, f *Fleet) *keeperapi.Stores {
 	if f.Partial {
 		return record
 	}
+	record = withLosses(record, f)
 	names := map[string]bool{}
 	for _, name := range record.Nodes() {
 		names[name] = true

@@ -91,6 +91,32 @@ func WithClaims(record *keeperapi.Stores, claims map[string]string, newID func()
 	return record
 }
 
+// Limits of keeperapi.Stores.Losses. A node stops reporting a loss once it is recorded, so old entries are only history.
+const (
+	lossesMax = 64
+	lossIDMax = 128
+)
+
+// withLosses records the losses that nodes report. Each begins a generation with the same replicas, so that every
+// client gets a gap after the last message that the replaced directory has confirmed.
+func withLosses(record *keeperapi.Stores, f *Fleet) *keeperapi.Stores {
+	for _, n := range f.Nodes {
+		store := record.Of(n.Shard)
+		if n.Loss == "" || len(n.Loss) > lossIDMax || n.Silent || store.Copies == 0 || record.HasLoss(n.Loss) {
+			continue
+		}
+		own, _ := store.On(n.Name)
+		unopened := store.Generation > 1 && own.From != "" && own.Filling == 0 && store.Source == "" // its own gap is still to come
+		if !unopened {
+			store.Generation++
+		}
+		record = revise(with(record, store, f.NewID), f.NewID)
+		kept := record.Losses[max(0, len(record.Losses)+1-lossesMax):]
+		record.Losses = append(slices.Clone(kept), keeperapi.Loss{ID: n.Loss, Node: n.Name, Shard: n.Shard, Generation: store.Generation})
+	}
+	return record
+}
+
 // Supersede sets keeperapi.Stores.Supersedes.
 func Supersede(record *keeperapi.Stores, newID func() string) *keeperapi.Stores {
 	next := revise(record, newID)
