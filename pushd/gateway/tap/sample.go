@@ -4,6 +4,8 @@ import (
 	"math"
 	"sync"
 	"sync/atomic"
+
+	"github.com/pushfleet/pushfleet/internal/push"
 )
 
 // steps are what a sample is counted in: hundredths of a percent.
@@ -12,7 +14,9 @@ const steps = 10_000
 // In tells whether a user is in a sample of percent, which is rounded to 0.01.
 // A user who is in a sample is in every larger one. It depends on nothing but
 // its arguments, so that all nodes and later runs choose the same users.
-func In(user string, percent float64) bool { return step(user) < stepsOf(percent) }
+func In(user string, percent float64) bool {
+	return step(user) < stepsOf(percent) && !push.IsTestUser(user) // their copies would take the places of real clients
+}
 
 // stepsOf is a share as a number of steps.
 func stepsOf(percent float64) uint64 {

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"math"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/push"
 )
 
 func names(form string) (list []string) {
@@ -59,6 +61,14 @@ func TestTheChoiceDoesNotChange(t *testing.T) {
 	f("alice", 2071)
 	f("bob", 9620)
 	f("u-88121", 7203)
+}
+
+func TestTheNodesOwnTestsAreNeverMirrored(t *testing.T) {
+	for user, want := range map[string]bool{push.CheckUser + "1": false, push.ProbeUser + "ABCDEFGH": false, "pushd": true} {
+		if In(user, 100) != want {
+			t.Errorf("%s is in the sample: %v", user, !want)
+		}
+	}
 }
 
 func TestPercentIsRounded(t *testing.T) {
