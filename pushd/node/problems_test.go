@@ -62,6 +62,10 @@ func TestNodeThatCannotJoinIsNotReady(t *testing.T) {
 	wantProblem(t, unbound, pushdapi.ProblemCannotJoin, "--fleet", false)
 	wantNoProblem(first, everywhere)
 
+	waitFor(t, "n has opened the store", func() bool {
+		got, err := everywhere.API.Send(t.Context(), pushdapi.Send{User: "u", Class: "stored", Data: []byte("1")})
+		return err == nil && got.Stored == 1
+	})
 	first.Stop()
 	wantProblem(t, everywhere, pushdapi.ProblemStoreUnavailable, "no connection", true)
 }
