@@ -108,7 +108,7 @@ func (p *Server) takeSend(ctx context.Context, w http.ResponseWriter, body []byt
 	if !p.acceptSend(ctx, w, body, m, all) {
 		return false
 	}
-	o := broker.Options{Caller: callerOf(ctx), Wait: wait, Here: here, MayRefuse: true}
+	o := broker.Options{Caller: callerOf(ctx), Wait: wait, Here: here, MayRefuse: true, Upload: httpconn.UploadTime(w)}
 	if _, internal := w.(*memoryResponse); internal {
 		o.Token, o.MayRefuse = jobToken, false
 	}
@@ -127,7 +127,7 @@ func (p *Server) startSend(ctx context.Context, w *httpconn.Response, sequence *
 	if p.broker.MayOvertake(sequence, m) {
 		w.FinishDeferred()
 	}
-	o := broker.Options{Caller: callerOf(ctx), Wait: wait, MayRefuse: true}
+	o := broker.Options{Caller: callerOf(ctx), Wait: wait, MayRefuse: true, Upload: httpconn.UploadTime(w)}
 	if !p.broker.MayStart(o, m) {
 		defer p.messages.Put(m)
 		w.FinishDeferred()

@@ -21,6 +21,7 @@ import (
 type batch struct {
 	p       *Broker
 	at      int64            // time of publish, ns
+	upload  time.Duration    // see Options.Upload
 	receipt *receipt.Receipt // nil if no publisher waits
 	source  source
 	items   [][]reactor.Item // by loop
@@ -48,10 +49,13 @@ func (p *Broker) newBatch() batch {
 
 // begin starts a batch whose messages count as published at a time.
 func (b *batch) begin(now int64, r *receipt.Receipt) {
-	b.at = now
+	b.at, b.upload = now, 0
 	b.receipt = r
 	b.tally = Counts{}
 }
+
+// stamp returns the time from which other nodes count the age of the messages.
+func (b *batch) stamp() uint64 { return b.p.Transit.Stamp(b.at - int64(b.upload)) }
 
 // deliverToUser adds an encoded message for a user's connections. mark is its ID in the replay buffers, or 0.
 func (b *batch) deliverToUser(s *message.Message, user *message.Text, msg slab.Ref, mark uint64) message.Outcome {

@@ -19,6 +19,7 @@ type Options struct {
 	Here bool          // deliver only to this node's connections
 	// MayRefuse allows ErrBusy under overload. It is for callers that pass the error on to a back end.
 	MayRefuse bool
+	Upload    time.Duration // that the request took to arrive, which is part of the messages' age
 }
 
 // Publish sends messages as one batch, in order for each target, and returns the sum of their outcomes. The caller has
@@ -88,7 +89,7 @@ func (p *Broker) start(ctx context.Context, o Options, corked bool, messages []*
 	defer p.pool.Put(in)
 	in.setCaller(o.Caller)
 	in.begin(now, c.receipt)
-	in.sole = c.weight == 1
+	in.sole, in.upload = c.weight == 1, o.Upload
 	if o.Here {
 		in.fleet = nil
 	}

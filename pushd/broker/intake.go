@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
 	"github.com/pushfleet/pushfleet/pushd/meter/history"
@@ -71,7 +72,7 @@ func (in *intake) toUser(s *message.Message, user *message.Text) {
 	if sent {
 		return
 	}
-	msg, dropped := in.encode(s, user, 0)
+	msg, dropped := in.encode(s, user, slab.AgeOf(in.upload))
 	if dropped != push.DropNone {
 		return
 	}
@@ -91,7 +92,7 @@ func (in *intake) toMany(s *message.Message) {
 	if sent {
 		return
 	}
-	msg, dropped := in.encode(s, nil, 0)
+	msg, dropped := in.encode(s, nil, slab.AgeOf(in.upload))
 	if dropped != push.DropNone {
 		return
 	}

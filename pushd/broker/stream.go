@@ -18,6 +18,8 @@ import (
 type Stream struct {
 	// Receipt has the outcomes of all messages so far.
 	Receipt *receipt.Receipt
+	// Upload is described at Options.
+	Upload time.Duration
 
 	in        *intake
 	conn      net.Conn   // guarded by the broker's mutex; nil before Track
@@ -80,6 +82,7 @@ func (s *Stream) interrupt() {
 func (s *Stream) Begin() bool {
 	p := s.in.p
 	s.in.begin(p.Clock(), s.Receipt) // before waiting, which is part of the latency
+	s.in.upload = s.Upload
 	// The batch is not parsed yet, so the last batch serves as an estimate.
 	if s.budget != nil && s.budget.Wait(s.ctx, s.cost) == nil {
 		s.charged, s.estimate = s.budget, s.cost

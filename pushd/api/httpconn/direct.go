@@ -24,6 +24,7 @@ type Response struct {
 	late    bool   // see Overloaded
 	later   func() // see Defer
 	now     time.Time
+	upload  time.Duration // see UploadTime
 	date    []byte
 	request []byte // see RequestBody
 	dated   int64  // the Unix time in date
@@ -112,7 +113,7 @@ func (c *conn) newResponse() *Response {
 		w.c, w.header = c, http.Header{}
 	}
 	w.reset()
-	w.now = time.Now()
+	w.now, w.upload = time.Now(), 0
 	return w
 }
 
@@ -130,7 +131,7 @@ func (c *conn) newRequest(body io.Reader, length int) *http.Request {
 func (c *conn) answer(size int, began time.Time) bool {
 	defer c.reserved.end()
 	h, w := &c.head, c.newResponse()
-	c.received(began, w.now)
+	w.upload = c.received(began, w.now)
 	w.more = len(c.unread) > size
 	w.late = c.pipeline.Refuses(w.now, size, w.more, c.backlog)
 	body := c.unread[h.size:size:size]

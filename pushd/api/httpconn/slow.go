@@ -2,6 +2,7 @@ package httpconn
 
 import (
 	"net"
+	"net/http"
 	"syscall"
 	"time"
 
@@ -32,20 +33,33 @@ type timing struct {
 
 // received times a complete request. began is when its first byte arrived, or zero if it arrived at once. A request
 // that fits one packet shows its delay only in the round-trip time.
-func (c *conn) received(began, now time.Time) {
+// It returns the time that a slow request took to arrive, or 0.
+func (c *conn) received(began, now time.Time) (upload time.Duration) {
 	t := &c.timing
 	if now.Sub(t.rttAt) >= time.Second {
 		info := tcpInfo(c.socket)
 		t.rttAt, t.congested = now, info != nil && congested(info)
 	}
-	if t.congested || !began.IsZero() && now.Sub(began) > uploadMax {
+	if !began.IsZero() && now.Sub(began) > uploadMax {
+		upload = now.Sub(began)
+	}
+	if t.congested || upload > 0 {
 		c.slow(SlowUpload, 1)
-		return
+		return upload
 	}
 	if t.waiting == 0 {
 		t.oldest = now
 	}
 	t.waiting++
+	return 0
+}
+
+// UploadTime returns how long a direct request took to arrive, if that was over a second, and otherwise 0.
+func UploadTime(w http.ResponseWriter) time.Duration {
+	if direct, ok := w.(*Response); ok {
+		return direct.upload
+	}
+	return 0
 }
 
 // congested reports whether packets wait in a queue on the path: round trips take much longer than the shortest one.

@@ -17,7 +17,12 @@ func TestRequestsAreTimedFromTheirFirstByte(t *testing.T) {
 	f := func(want string, handling time.Duration, first, rest string) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
-			server := New(&http.Server{Handler: http.HandlerFunc(func(http.ResponseWriter, *http.Request) { time.Sleep(handling) })}, func(string) bool { return true })
+			var upload time.Duration
+			handler := func(w http.ResponseWriter, _ *http.Request) {
+				upload += UploadTime(w)
+				time.Sleep(handling)
+			}
+			server := New(&http.Server{Handler: http.HandlerFunc(handler)}, func(string) bool { return true })
 			defer server.Shutdown(t.Context())
 			reasons := make(chan string, 8)
 			server.OnSlow = func(_ net.Addr, reason string) { reasons <- reason }
@@ -36,8 +41,8 @@ func TestRequestsAreTimedFromTheirFirstByte(t *testing.T) {
 			for len(reasons) > 0 {
 				got += <-reasons
 			}
-			if got != want {
-				t.Errorf("%q, then %q: got %q, want %q", first, rest, got, want)
+			if got != want || upload != map[string]time.Duration{SlowUpload: 2 * time.Second}[want] {
+				t.Errorf("%q, then %q: got %q after an upload of %s, want %q", first, rest, got, upload, want)
 			}
 		})
 	}
