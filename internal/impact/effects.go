@@ -64,6 +64,8 @@ func effectOf(kind string) *effect {
 		return &effect{code: "failures_rising", text: "miss messages when they return", counted: "replays are incomplete", next: "pushctl knob list replay", shareMin: 0.1, state: true}
 	case pushdapi.RequestStore:
 		return &effect{code: "failures_rising", text: "lose stored messages", counted: "unacknowledged messages are dropped", next: "pushctl inbox", chronic: true}
+	case pushdapi.RequestUnacked:
+		return &effect{code: "failures_rising", text: "do not acknowledge stored messages", counted: "acknowledgements are overdue", next: "pushctl inbox", shareMin: 0.05, chronic: true}
 	case pushdapi.RequestDeliver:
 		return &effect{code: "dropping", text: "lose messages", counted: "their queues drop messages", next: "pushctl top --by drops", shareMin: 0.05, state: true, rare: true, sudden: true}
 	case pushdapi.RequestDelay:

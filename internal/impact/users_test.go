@@ -205,3 +205,11 @@ func TestUsersWhoGaveUpAfterARefusalAreExplainedByIt(t *testing.T) {
 		t.Errorf("the likely cause is %q", evidence)
 	}
 }
+
+func TestSomeClientsStopAcknowledging(t *testing.T) {
+	unacked := key{Kind: pushdapi.RequestUnacked, Reason: "timeout"}
+	r, base := newReplay(), nodeWith("gw-1", 200, 200)
+	r.expect(t, 30, none, base.with(unacked, 2, 4))
+	r.expect(t, 4, `^warning failures_rising: about 30 of \d+ users do not acknowledge stored messages`, base.with(unacked, 15, 30))
+	r.expect(t, 12, none, base.with(unacked, 2, 4))
+}

@@ -24,6 +24,7 @@ const (
 	RequestResume      = "resume"       // gaps for clients that return
 	RequestStore       = "store"        // stored messages that are given up
 	RequestAck         = "ack"          // acknowledgements of stored messages
+	RequestUnacked     = "unacked"      // clients that leave stored messages unacknowledged
 	RequestAPIInvalid  = "api_invalid"  // see HealthInput.APIStrangers
 	RequestAPISilent   = "api_silent"   // open connections of back ends that answer no TCP keepalive probe
 	RequestSlowLogin   = "slow_login"   // logins that take over 2 s, or are abandoned

@@ -38,6 +38,7 @@ type Records struct {
 
 	checks   map[uint32]string // the test messages of open listener checks, by slot
 	unserved *service.Unserved
+	unacked  service.Unacked
 	census   *service.Census
 	node     *Core
 	counts   *Counts

@@ -141,7 +141,28 @@ func (r *Records) UnservedUsers() service.Users { return r.unserved.Users() }
 
 // SweepUnserved finds the connections that are served again. Call it at each tick. holding says that overdue group
 // messages or broadcasts wait before the queues.
-func (r *Records) SweepUnserved(holding bool) { r.unserved.Sweep(sweep{r, holding}, r.NowMS) }
+func (r *Records) SweepUnserved(holding bool) {
+	r.unserved.Sweep(sweep{r, holding}, r.NowMS)
+	r.unacked.Sweep(r.NowMS, func(slot uint32) {
+		if c := &r.conns[slot]; r.Behind(slot) == 0 { // otherwise the client has not read the message
+			r.outcomes.Failed(pushdapi.RequestUnacked, r.AppName(c), "timeout", r.sessionClient(slot, c))
+		}
+	})
+}
+
+// AwaitAck records that a stored message was written. Only a WebSocket brings its own acknowledgements.
+func (r *Records) AwaitAck(slot uint32, c *Conn) {
+	if c.Proto() == push.ProtoWS && !c.Is(flagsTest) {
+		r.unacked.Written(slot, c.Queue.App, r.NowMS)
+	}
+}
+
+// Acked records that a client has sent an acknowledgement.
+func (r *Records) Acked(slot uint32, c *Conn) {
+	if !c.Is(flagsTest) {
+		r.unacked.Acked(slot, c.Queue.App)
+	}
+}
 
 // sweep implements service.Conns.
 type sweep struct {
@@ -185,6 +206,7 @@ func (r *Records) endService(slot uint32, c *Conn) {
 	if c.Is(flagUnserved) {
 		r.unserved.Remove(slot)
 	}
+	r.unacked.Remove(slot)
 	if c.Is(flagCounted) {
 		r.census.Leave(c.Queue.App, uint64(r.Handle(slot)))
 	}

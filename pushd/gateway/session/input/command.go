@@ -94,6 +94,7 @@ func (s *commands) count(slot uint32, c *conn.Conn, cmd *protocol.Command, code 
 	case protocol.CmdUp, protocol.CmdPublish, protocol.CmdLogin, protocol.CmdHistory:
 		s.conns.CountResult(slot, c, pushdapi.RequestCommand, code, err)
 	case protocol.CmdAck:
+		s.conns.Acked(slot, c)
 		if err != nil {
 			s.conns.CountResult(slot, c, pushdapi.RequestCommand, code, err)
 		}

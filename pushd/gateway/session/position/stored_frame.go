@@ -28,6 +28,7 @@ func (p *framePosition) trim() {
 
 // frames gives each frame its position, and notes the stored messages that were written.
 type frames struct {
+	conns  *conn.Records
 	node   *conn.Core
 	store  *conn.Store
 	shards *shards
@@ -115,6 +116,7 @@ func (fr *frames) Written(slot uint32, c *conn.Conn, n *queue.Node) {
 	if b == nil {
 		return
 	}
+	fr.conns.AwaitAck(slot, c)
 	b.sent = at.Seq
 	b.waiting = max(b.waiting, 1) - 1 // the user may have logged out and in meanwhile
 	if b.marked < uint8(len(b.marks)) {

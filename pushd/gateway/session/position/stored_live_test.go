@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -47,4 +48,41 @@ func TestGroupMessagesOnALaggingNode(t *testing.T) {
 	}
 	f(sessiontest.PositionOf("u", 9), []string{"10"}, []string{"11"})
 	f("", nil, []string{"8", "9", "10", "11"})
+}
+
+func TestClientThatStopsAcknowledgingIsCounted(t *testing.T) {
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox = &laggingInbox{} })
+	c := r.WS("user=u&group=news&resume=1")
+	overdueAfter := func(seq uint64, ack bool) (users int) {
+		r.Do(func() {
+			msg, _ := r.Node.Messages.NewStored(numbered(seq).Data, r.Conns.Loop.Now(), 0, slab.Origin{Seq: seq})
+			r.Parts.Positions.Stored().ToMember(1, r.Conns.Conn(1), msg, seq, false)
+			r.Conns.Queues.Bin().Release(msg)
+		})
+		pos := c.Read().Str("pos")
+		if ack {
+			c.Say(`{"type":"ack","pos":"` + pos + `"}`)
+		}
+		c.Ask(`{"type":"bind","group":"news"}`, "ok", "") // the node has read everything before it
+		r.Do(func() {
+			r.Conns.NowMS += 11_000 * uint32(seq) // later than at each earlier sweep
+			r.Conns.SweepUnserved(false)
+			r.Conns.UpdateClock()
+		})
+		for _, s := range r.Node.Meters.Outcomes.Failures() {
+			if s.Kind == pushdapi.RequestUnacked {
+				users += len(s.Users)
+			}
+		}
+		return users
+	}
+	if n := overdueAfter(8, false); n != 0 {
+		t.Errorf("%d users are overdue, although no client of the application acknowledges", n)
+	}
+	if n := overdueAfter(9, true); n != 0 {
+		t.Errorf("%d users are overdue after an acknowledgement", n)
+	}
+	if n := overdueAfter(10, false); n != 1 {
+		t.Errorf("got %d users, want 1", n)
+	}
 }
