@@ -42,6 +42,9 @@ func (a *assessment) measure(e *effect, failures []*series, steps int) (h harm) 
 	h.failed = math.Round(pushdapi.SketchCount(users))
 	population := a.population(e, failures[0].key)
 	connected, usual := a.of(population).now(), math.Round(a.usualOf(population))
+	if all := max(connected, usual); e.state && all > 0 { // the sketch may overestimate
+		h.failed = min(h.failed, all)
+	}
 	h.of = max(connected, min(usual, connected+h.failed), h.failed, 1) // users who keep reconnecting are often away
 	h.enough = h.failed >= min(usersMin, max(connected, 1))
 	if e.beforeLogin || e.chronic { // these users need not be connected

@@ -114,12 +114,13 @@ func (r *ruling) askDelay(w *world, since time.Time, victims []*phone) {
 	}
 }
 
-// These incidents show without usual levels, so the test need not wait for them.
+// These incidents show without usual levels, so the test need not wait for them. Each hurts so many users
+// that chance does not move their number by a quarter.
 func TestInstrumentsAgreeWithTheClients(t *testing.T) {
 	programs(t)
 	var all []situation
 	var names []string
-	for _, seed := range []uint64{0, 2, 4} {
+	for _, seed := range []uint64{0, 2, 35, 436} {
 		s := generateIncident(seed)
 		all, names = append(all, s), append(names, s.name)
 	}

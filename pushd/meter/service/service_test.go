@@ -77,7 +77,7 @@ func TestUserIsUnservedUntilThatUserIsServed(t *testing.T) {
 		l.fail(2, harm)
 		l.after(2)
 		l.Delivered(1, true, l.now)
-		expect(t, "a timely message right after the failure", l.after(10), 2)
+		expect(t, "a timely message right after the failure", l.after(20), 2)
 		l.Delivered(1, true, l.now)
 		expect(t, "a timely message for one of two users", l.after(1), 1)
 		l.overdue = true

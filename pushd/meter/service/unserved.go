@@ -24,8 +24,9 @@ func (h Harm) Kind() string { return pushdapi.UnservedKinds()[h] }
 
 const (
 	// cleanMS is how long after a loss or delay a timely message shows that the connection is served again. Without
-	// that wait, a user who loses every second message would count only half of the time.
-	cleanMS = 10_000
+	// that wait, a user who loses every second message would count only half of the time. Other failures
+	// count their users for as long.
+	cleanMS = 20_000
 	// settledMS is how long after a loss or delay a connection is served if nothing is owed to it.
 	settledMS = 30_000
 	// countEveryMS is how often a lasting harm counts as a failure. It is shorter than a step of the node's history.
@@ -117,7 +118,7 @@ func (u *Unserved) intern(reason string) uint8 {
 
 // Hold records that a message, which was published at that time, waits before the queue of a connection in the set.
 func (u *Unserved) Hold(slot, published uint32) {
-	if e := u.entry(slot); e.heldAt == 0 {
+	if e := u.entry(slot); e.heldAt == 0 || int32(published-e.heldAt) < 0 {
 		e.heldAt = max(1, published)
 	}
 }

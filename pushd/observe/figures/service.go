@@ -118,7 +118,7 @@ func (s *Sample) addUnserved(k pushdapi.SeriesKey, users pushdapi.Numbers) {
 		i = len(s.Failures)
 		s.Failures = append(s.Failures, pushdapi.Series{SeriesKey: k})
 	}
-	s.Failures[i].Users = users
+	s.Failures[i].Users = pushdapi.AddToSketch(s.Failures[i].Users, users...)
 }
 
 func serviceOf(s *Sample) *pushdapi.Service { return cmp.Or(s.Service, &pushdapi.Service{}) }

@@ -17,6 +17,7 @@ func (d *Delivery) CountOverdue() {
 	if !d.paced() {
 		return
 	}
+	d.holdOldest()
 	budget := overduePerTick
 	for i := 0; i < len(d.fanOuts) && budget > 0; i++ {
 		f := &d.fanOuts[i]
@@ -31,7 +32,7 @@ func (d *Delivery) CountOverdue() {
 		d.peek(f, budget, func(slot uint32) {
 			budget--
 			c := d.conns.Conn(slot)
-			if c.State() != conn.StateOpen || c.Is(conn.FlagCheckUser) || f.all && c.Is(conn.FlagGuest) {
+			if !f.reaches(c) {
 				return
 			}
 			d.conns.Hold(slot, c, reactor.MS(published))
@@ -41,6 +42,29 @@ func (d *Delivery) CountOverdue() {
 			}
 		})
 	}
+}
+
+// holdOldest gives each receiver the age of its next overdue message, after it has got the previous one.
+func (d *Delivery) holdOldest() {
+	budget := overduePerTick
+	for i := 0; i < len(d.fanOuts) && budget > 0; i++ {
+		f := &d.fanOuts[i]
+		if !f.overdue || f.msg == 0 {
+			continue
+		}
+		budget--
+		published := reactor.MS(d.node.Messages.Meta(f.msg).At)
+		d.peek(f, budget, func(slot uint32) {
+			budget--
+			if c := d.conns.Conn(slot); f.reaches(c) {
+				d.conns.Hold(slot, c, published)
+			}
+		})
+	}
+}
+
+func (f *fanOut) reaches(c *conn.Conn) bool {
+	return c.State() == conn.StateOpen && !c.Is(conn.FlagCheckUser) && !(f.all && c.Is(conn.FlagGuest))
 }
 
 // HasOverdue reports whether a message that CountOverdue has counted still waits.
