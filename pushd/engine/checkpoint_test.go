@@ -105,7 +105,7 @@ func (s *soleStore) expectLoss(want bool) {
 	s.t.Helper()
 	stream, err := s.js.Stream(s.t.Context(), "S")
 	s.must(err)
-	before := engine.LostBefore(stream.CachedInfo())
+	before := engine.Losses(stream.CachedInfo()).Lost().Before
 	if (before > s.last) != want || (s.engine.Damage() != nil) != want {
 		s.t.Errorf("lost before %d of %d; damage: %v", before, s.last, s.engine.Damage())
 	}

@@ -1,11 +1,11 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"hash/crc32"
-	"maps"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,30 +15,14 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/internal/durable"
+	"github.com/pushfleet/pushfleet/internal/storeloss"
 )
 
-// A damaged stream without replicas cannot be repaired. The loss is recorded in the stream's metadata instead, where
-// every node sees it, and where it outlives the damaged block.
-const (
-	metaDamaged   = "pushfleet.damaged"
-	damagedFormat = "before %d finding %x"
-)
-
-// LostBefore returns the position before which a stream has lost records to damage. It is 0 if there was no damage,
-// or if all records from that time have expired.
-func LostBefore(info *jetstream.StreamInfo) uint64 {
-	before, _ := lossOf(info)
-	if before < info.State.FirstSeq {
-		return 0
-	}
-	return before
-}
-
-func lossOf(info *jetstream.StreamInfo) (before uint64, finding uint32) {
-	if text := info.Config.Metadata[metaDamaged]; text != "" {
-		_, _ = fmt.Sscanf(text, damagedFormat, &before, &finding)
-	}
-	return before, finding
+// Losses returns the losses that a stream records. Damage without replicas cannot be repaired, so it is recorded there
+// too, where every node sees it, and where it outlives the damaged block.
+func Losses(info *jetstream.StreamInfo) storeloss.Stream {
+	return storeloss.Stream{Metadata: info.Config.Metadata, First: info.State.FirstSeq, Last: info.State.LastSeq,
+		MaxAge: info.Config.MaxAge, Now: cmp.Or(info.TimeStamp, time.Now())}
 }
 
 // recordLossBeforeStart records damage before any node can read the streams.
@@ -130,33 +114,11 @@ func markDamaged(conn *nats.Conn, stream string, damage error) error {
 	if err != nil {
 		return err
 	}
-	info := s.CachedInfo()
-	if _, known := lossOf(info); known == finding {
+	config := s.CachedInfo().Config
+	config.Metadata = Losses(s.CachedInfo()).WithDamage(finding)
+	if config.Metadata == nil {
 		return nil
 	}
-	_, err = js.UpdateStream(ctx, withLoss(info, finding))
+	_, err = js.UpdateStream(ctx, config)
 	return err
-}
-
-// withLoss returns the configuration of a stream whose records up to now may be incomplete.
-func withLoss(info *jetstream.StreamInfo, finding uint32) jetstream.StreamConfig {
-	config := info.Config
-	config.Metadata = map[string]string{}
-	maps.Copy(config.Metadata, info.Config.Metadata)
-	config.Metadata[metaDamaged] = fmt.Sprintf(damagedFormat, info.State.LastSeq+1, finding)
-	return config
-}
-
-// replacedFinding marks the loss of a whole earlier store.
-const replacedFinding = 1
-
-// AsReplacement returns the configuration of a stream that takes the place of another store. Clients get a gap, as for damage.
-func AsReplacement(info *jetstream.StreamInfo) jetstream.StreamConfig {
-	return withLoss(info, replacedFinding)
-}
-
-// IsDamaged reports whether LostBefore is due to damage.
-func IsDamaged(info *jetstream.StreamInfo) bool {
-	_, finding := lossOf(info)
-	return LostBefore(info) > 0 && finding != replacedFinding
 }

@@ -34,7 +34,7 @@ func TestLossOfARunningStoreIsRecorded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if before := engine.LostBefore(info); (before > info.State.LastSeq) != wantLoss || (e.Damage() != nil) != wantLoss {
+		if before := engine.Losses(info).Lost().Before; (before > info.State.LastSeq) != wantLoss || (e.Damage() != nil) != wantLoss {
 			t.Errorf("%s: lost before %d of %d; damage %v", name, before, info.State.LastSeq, e.Damage())
 		}
 	}

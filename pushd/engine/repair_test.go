@@ -167,7 +167,7 @@ func TestDamageThatAnotherReplicaCopiesIsRecorded(t *testing.T) {
 			t.Fatal("a would be rebuilt while b is down")
 		}
 		s, err := js.Stream(ctx, "S")
-		return err == nil && engine.IsDamaged(s.CachedInfo())
+		return err == nil && engine.Losses(s.CachedInfo()).IsDamaged()
 	}))
 }
 

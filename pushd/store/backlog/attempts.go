@@ -13,16 +13,17 @@ import (
 // cause a needless gap once the messages around it have expired.
 const cursorLagMax = 10_000
 
+// advanceIdle moves an old cursor of a user who has no messages up to a position.
+func (r *Reader) advanceIdle(user string, cursor acks.Cursor, upto uint64) {
+	if cursor.Seq > 0 && cursor.Parked == 0 && upto > cursor.Seq+cursorLagMax {
+		r.cursors.Set(user, acks.Cursor{Seq: upto})
+	}
+}
+
 // countAttempt records a delivery attempt for a user's unacknowledged messages, or parks them after inbox.tries_max.
 func (r *Reader) countAttempt(user string, cursor acks.Cursor, got *store.Batch) {
 	n := len(got.Messages)
-	switch {
-	case n == 0:
-		if cursor.Seq > 0 && cursor.Parked == 0 && got.Upto > cursor.Seq+cursorLagMax {
-			r.cursors.Set(user, acks.Cursor{Seq: got.Upto})
-		}
-		return
-	case cursor.Tries == 0 || cursor.Top < got.Messages[0].Seq:
+	if cursor.Tries == 0 || cursor.Top < got.Messages[0].Seq {
 		cursor.Tries, cursor.Top = 0, got.Messages[n-1].Seq
 	}
 	cursor.Tries++

@@ -8,6 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/provision"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
@@ -44,7 +45,8 @@ func (r *Reader) finish(ctx context.Context, q *request, l limits) error {
 	}
 	q.merge()
 	// A long backlog gets a gap with its first response. The last has one too, because the damage may be newer than the first.
-	if got.From < r.lostBefore(q) && (q.All == nil || len(q.All) > 0) && (q.First || !got.More) {
+	lost := r.mayHaveLost(q)
+	if lost && (q.All == nil || len(q.All) > 0) && (q.First || !got.More) {
 		got.Missed = true
 	}
 	if !got.More {
@@ -57,8 +59,12 @@ func (r *Reader) finish(ctx context.Context, q *request, l limits) error {
 	if q.Look {
 		return nil
 	}
-	if q.Floor && (!q.Uncounted || len(got.Messages) == 0) { // an empty read only advances an old cursor
+	switch {
+	case !q.Floor:
+	case len(got.Messages) > 0 && !q.Uncounted:
 		r.countAttempt(q.To, q.cursor, got)
+	case len(got.Messages) == 0 && !lost: // only the client's acknowledgement shows that it has had the gap
+		r.advanceIdle(q.To, q.cursor, got.Upto)
 	}
 	if q.resumed != nil && len(got.Messages) > 0 {
 		r.countResume(q)
@@ -69,13 +75,13 @@ func (r *Reader) finish(ctx context.Context, q *request, l limits) error {
 	return nil
 }
 
-// lostBefore returns the position before which a request needs a gap because of damage or a restore. A client with
-// a position learns of a restore from answerBeforeRestore instead.
-func (r *Reader) lostBefore(q *request) uint64 {
-	if !q.Floor || q.Look || q.KnowsRestore {
-		return r.log.LostBefore()
+// mayHaveLost reports whether a request starts before a recorded loss. A client with a position learns of a restore
+// from answerBeforeRestore instead.
+func (r *Reader) mayHaveLost(q *request) bool {
+	if r.log.Lost().NeedsGap(q.got.From) {
+		return true
 	}
-	return max(r.log.LostBefore(), streams.RolledBackBefore(r.log.Info()))
+	return q.Floor && !q.Look && !q.KnowsRestore && engine.Losses(r.log.Info()).RolledBack().NeedsGap(q.got.From)
 }
 
 // reread replaces the messages of a part by those that the store has now after a position.

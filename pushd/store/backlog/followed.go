@@ -34,18 +34,31 @@ func (r *Reader) startAtFollows(ctx context.Context, requests []*request) error 
 	if err != nil {
 		return err
 	}
-	span := r.log.Restored()
 	for _, p := range parts {
-		p.since = p.earliestFollow(records)
-		if span.Replaces(p.since) && p.at < span.Upto {
-			p.since, err = r.afterRestore(ctx, span, p.subject, p.since)
-		}
+		p.since, err = r.followStart(ctx, p, p.earliestFollow(records))
 		if err != nil {
 			return err
 		}
 		p.at = max(p.at, p.since)
 	}
 	return nil
+}
+
+// followStart translates the start of a follow that a restore has brought. Release 0.5.0 has also restored starts from
+// a younger store, which lie past the end of this one.
+func (r *Reader) followStart(ctx context.Context, p followedPart, since uint64) (uint64, error) {
+	span := r.log.Restored()
+	if span.Upto == 0 {
+		return since, nil
+	}
+	reached, err := r.log.Reaches(since)
+	switch {
+	case err != nil || reached && !span.Replaces(since):
+		return since, err
+	case p.at >= span.Upto:
+		return span.Upto, nil
+	}
+	return r.afterRestore(ctx, span, p.subject, since)
 }
 
 func (q *request) appendFollowed(parts []followedPart) []followedPart {

@@ -22,7 +22,7 @@ func (r *Reader) markIdle(ctx context.Context, e *expiry, info *jetstream.Stream
 	if len(e.next) == 0 || e.next[0].storedAt > due {
 		return
 	}
-	from := max(e.checked+1, r.log.LostBefore()) // an earlier message may be the newest only because of damage
+	from := max(e.checked+1, r.log.Lost().Before) // an earlier message may be the newest only because of damage
 	newest := map[string]uint64{}
 	for _, m := range e.next {
 		if m.user != "" && m.seq >= from {

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/pushd/store/inboxtest"
+	"github.com/pushfleet/pushfleet/pushd/store/msglog"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
@@ -32,7 +33,7 @@ func damage(t *testing.T, s *inboxtest.Server, text string) (block string) {
 // expectOneGap returns the position from which ann gets no further gap.
 func expectOneGap(x *inboxtest.Node, position uint64) uint64 {
 	x.T.Helper()
-	x.Await("a position after the loss", func() bool { return x.Last() >= x.Log.LostBefore() })
+	x.Await("a position after the loss", func() bool { return x.Last() >= x.Log.Lost().Before })
 	got := x.Fetch("ann", int64(position))
 	if got.Err != nil || !got.Missed || got.More {
 		x.T.Fatalf("no gap: %+v", got)
@@ -95,5 +96,49 @@ func TestRunningNodeLearnsOfDamage(t *testing.T) {
 	damage(t, s, "first")
 	s.Start()
 	x.Await("the call for the connected clients", refetched.Load)
+	expectOneGap(x, position)
+}
+
+func TestRebootKeepsTheGapOfAReplacedStore(t *testing.T) {
+	t.Parallel()
+	s := inboxtest.NewServer(t)
+	second := func(c *inboxtest.Config) { c.Provision.Generation = func() uint64 { return 2 } }
+	inboxtest.OpenWith(t, s, second).Close()
+	s.Stop()
+	if err := os.WriteFile(filepath.Join(s.Dir, "boot_id"), []byte("an earlier boot"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s.Start()
+	x := inboxtest.OpenWith(t, s, second)
+	if first := x.Log.Info().State.FirstSeq; first <= x.Log.Lost().Before {
+		t.Fatalf("the reboot has left the record %d from the time of the loss", first)
+	}
+	got := x.Fetch("ann", -1)
+	if got.Err != nil || !got.Missed {
+		t.Fatalf("no gap: %+v", got)
+	}
+	x.Ack("ann", got.Upto)
+	if again := x.Fetch("ann", -1); again.Err != nil || again.Missed {
+		t.Errorf("a gap after the acknowledgement: %+v", again)
+	}
+}
+
+// A node reopens the store for a new generation, and may have read past the loss by then.
+func TestReopenedStoreReportsANewLoss(t *testing.T) {
+	t.Parallel()
+	s := inboxtest.NewServer(t)
+	var losses msglog.Losses
+	inboxtest.OpenWith(t, s, func(c *inboxtest.Config) { c.Losses = &losses }).Close()
+	other := inboxtest.OpenWith(t, s, func(c *inboxtest.Config) { c.Provision.Generation = func() uint64 { return 2 } })
+	position := other.Store("ann", "", "after the loss").Seq
+	var refetched atomic.Bool
+	x := inboxtest.OpenWith(t, s, func(c *inboxtest.Config) {
+		c.Losses = &losses
+		c.From = position
+		c.Refetch = func() { refetched.Store(true) }
+	})
+	if !refetched.Load() {
+		t.Error("the connected clients do not read again")
+	}
 	expectOneGap(x, position)
 }

@@ -49,6 +49,7 @@ type Config struct {
 	// See msglog.Config and msglog.WriterConfig.
 	From    uint64
 	Since   time.Time
+	Losses  *msglog.Losses
 	Rewound func(to uint64)
 	Refetch func() // all connections must read from the store again, after a restore or damage
 	Wrote   func(data []byte, result store.WriteResult)
@@ -137,7 +138,7 @@ func assemble(c Config, gateway bool) (*Inbox, error) {
 	}
 	b := &Inbox{Client: client, config: c}
 	b.Provisioner = provision.New(client, c.Provision)
-	b.Log = msglog.New(client, b.Provisioner, msglog.Config{Arrived: c.Events.Arrived, From: c.From, Since: c.Since,
+	b.Log = msglog.New(client, b.Provisioner, msglog.Config{Arrived: c.Events.Arrived, From: c.From, Since: c.Since, Losses: c.Losses,
 		Rewound: b.rewound, Restored: b.restored, Damaged: c.Refetch, Polled: b.polled})
 	b.Acks = acks.New(client, b.Log, c.Acked)
 	b.Backlog = backlog.New(client, b.Log, b.Acks, backlog.Config{Parked: c.Parked, Evicted: c.Evicted, Belongs: c.Belongs,

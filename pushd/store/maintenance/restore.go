@@ -20,6 +20,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/storebackup"
+	"github.com/pushfleet/pushfleet/internal/storeloss"
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/acks"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
@@ -184,7 +185,7 @@ func (r *restore) apply(ctx context.Context) (err error) {
 	}
 	metadata := map[string]string{streams.MetaRestored: fmt.Sprintf(streams.RestoredFormat, r.start-1, r.end())}
 	if !r.Lossless {
-		metadata[streams.MetaRolledBack] = strconv.FormatUint(r.end(), 10)
+		maps.Copy(metadata, storeloss.Rollback(r.end(), time.Now()))
 	}
 	return r.op.client.Unpause(ctx, metadata)
 }
@@ -385,11 +386,23 @@ func (r *restore) writeFollows(ctx context.Context, rec *storebackup.Record, cur
 	merged := streams.FollowsRecord{Groups: append([]string{}, current.Groups...), Since: maps.Clone(current.Since)}
 	for _, g := range saved.Groups {
 		if len(merged.Groups) < store.FollowsMax && !slices.Contains(current.Groups, g) {
-			merged.Add(g, saved.Since[g])
+			merged.Add(g, r.followStart(saved.Since[g]))
 		}
 	}
 	data, _ := json.Marshal(merged)
 	return r.out.publish(ctx, &nats.Msg{Subject: streams.FollowsSubject(rec.Name), Data: data}, 0)
+}
+
+// followStart returns the start of a follow of the backup. Readers translate a position from before the restore, but
+// a backup of a younger store has positions that this store has yet to use.
+func (r *restore) followStart(since uint64) uint64 {
+	switch earlier := countUpTo(r.fromFile, since); {
+	case since < r.start:
+		return since
+	case earlier < uint64(len(r.fromFile)):
+		return r.start + earlier
+	}
+	return r.end()
 }
 
 func (r *restore) writeJob(ctx context.Context, key string, saved []byte) error {

@@ -3,6 +3,7 @@
 package msglog
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -32,8 +33,10 @@ type Config struct {
 	// Restored reports that a backup was restored.
 	Restored func()
 	// Damaged reports that the connected clients must read from the store again, to get a gap for messages
-	// that it has lost; see Log.LostBefore.
+	// that it has lost; see Log.Lost.
 	Damaged func()
+	// Losses is that of the node's previous Log for the shard. It may be nil.
+	Losses *Losses
 	// Polled gets the state of the message stream every streams.PollInterval. It must not wait.
 	Polled func(*jetstream.StreamInfo)
 }
@@ -74,14 +77,12 @@ type Log struct {
 	restores restores
 	health   health
 
-	lostBefore atomic.Uint64
-	knownLoss  uint64 // the recorded loss on which lostBefore is based; owned by Run
-	wasOpen    bool   // owned by Run
+	losses *Losses
 }
 
 // New returns a Log that is not ready yet.
 func New(client *streams.Client, provisioner *provision.Provisioner, config Config) *Log {
-	l := &Log{client: client, provisioner: provisioner, config: config}
+	l := &Log{client: client, provisioner: provisioner, config: config, losses: cmp.Or(config.Losses, &Losses{})}
 	l.last.Store(config.From)
 	l.Digest.Reset(config.From)
 	l.groups.from.Store(config.From)
@@ -161,8 +162,8 @@ func (l *Log) open(ctx context.Context) error {
 		l.Digest.Reset(start)
 	}
 	l.passRestore(info)
-	l.checkDamage(ctx, info)
-	l.wasOpen = true
+	l.checkLoss(ctx, info)
+	l.losses.wasOpen = true
 	return nil
 }
 
@@ -196,7 +197,7 @@ func (l *Log) read(ctx context.Context) {
 		if !streams.HasLeader(info) {
 			return true
 		}
-		if l.restores.interrupts(info) || engine.LostBefore(info) != l.knownLoss {
+		if l.restores.interrupts(info) || engine.Losses(info).Lost().Before != l.losses.known {
 			return false
 		}
 		l.feed.CheckProgress(info.State.LastSeq)

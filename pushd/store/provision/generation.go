@@ -2,28 +2,27 @@ package provision
 
 import (
 	"context"
-	"strconv"
 
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
-// metaGeneration is the metadata key of the message stream that has its generation, from the second on.
-const metaGeneration = "pushfleet.generation"
-
-// enterGeneration marks a store that has replaced another, once. Any client may have missed a message of the earlier
-// store, even one without a position.
+// enterGeneration records the loss with which a generation begins, once. Any client may have missed a message of the
+// earlier generation, even one without a position.
 func (p *Provisioner) enterGeneration(ctx context.Context, info *jetstream.StreamInfo) (*jetstream.StreamInfo, error) {
-	if p.config.Generation == nil || p.client.External {
+	if streams.PauseOf(info) != nil { // the maintenance owns the configuration
 		return info, nil
 	}
-	recorded := p.config.Generation()
-	marked, _ := strconv.ParseUint(info.Config.Metadata[metaGeneration], 10, 64)
-	if recorded <= max(marked, 1) {
+	generation := uint64(1)
+	if p.config.Generation != nil && !p.client.External {
+		generation = p.config.Generation()
+	}
+	config := info.Config
+	config.Metadata = engine.Losses(info).WithGeneration(generation)
+	if config.Metadata == nil {
 		return info, nil
 	}
-	config := engine.AsReplacement(info)
-	config.Metadata[metaGeneration] = strconv.FormatUint(recorded, 10)
 	return p.replace(ctx, info, config)
 }

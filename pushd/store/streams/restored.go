@@ -2,7 +2,6 @@ package streams
 
 import (
 	"fmt"
-	"strconv"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -29,22 +28,6 @@ func RestoredOf(info *jetstream.StreamInfo) (s RestoredSpan) {
 		return RestoredSpan{}
 	}
 	return s
-}
-
-// MetaRolledBack is the end of the latest restore that may have lost messages. A move between shards loses none.
-const MetaRolledBack = "pushfleet.rolled_back"
-
-// RolledBackBefore returns the position of MetaRolledBack, or 0 if there is none or it has expired.
-func RolledBackBefore(info *jetstream.StreamInfo) uint64 {
-	text := info.Config.Metadata[MetaRolledBack]
-	if text == "" {
-		return 0
-	}
-	before, err := strconv.ParseUint(text, 10, 64)
-	if err != nil || before < info.State.FirstSeq {
-		return 0
-	}
-	return before
 }
 
 // Origin is the header of a restored message; see storebackup.Record.

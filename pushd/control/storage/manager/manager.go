@@ -21,6 +21,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store/feed"
 	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 	"github.com/pushfleet/pushfleet/pushd/store/maintenance"
+	"github.com/pushfleet/pushfleet/pushd/store/msglog"
 	"github.com/pushfleet/pushfleet/pushd/store/provision"
 	"github.com/pushfleet/pushfleet/pushd/store/reminder"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
@@ -72,6 +73,7 @@ type Manager struct {
 	closedAt    atomic.Int64          // Uptime when a store was last closed, to be opened again
 	slowFigures slowRead[Figures]     // belongs to the goroutine that takes a sample
 	inherited   inheritedAcks
+	losses      msglog.Losses
 }
 
 // New returns a Manager. Call Use with each engine of c.Member.
@@ -163,7 +165,7 @@ func (r *Manager) open(ctx context.Context, e engine.Shard, evicted func()) (*in
 			Outgrown:   func() bool { return copies == 1 && e.Together(conn) },
 			Generation: r.generation},
 		Events: hooks.Events, Node: r.c.Node.NodeName, Peers: r.peers(e), Reaches: r.c.Member.Reaches, Joined: hooks.Joined,
-		From: r.last.Load(), Since: r.since, Rewound: hooks.Rewound, Refetch: hooks.Restored, Wrote: hooks.Wrote,
+		From: r.last.Load(), Since: r.since, Losses: &r.losses, Rewound: hooks.Rewound, Refetch: hooks.Restored, Wrote: hooks.Wrote,
 		Acked: r.reportAck, Parked: hooks.Parked, Evicted: hooks.Evicted, Belongs: r.c.Belongs, CountsExpired: func() bool { return r.firstStore(e) },
 	})
 	if err == nil {

@@ -82,7 +82,7 @@ func (r *Manager) damage(e *engine.Engine) string {
 		return fmt.Sprintf("%v; check the disk. A replica is rebuilt once the keepers and the other two are running, unless all three are damaged", err)
 	case err != nil:
 		return fmt.Sprintf("%v; %s", err, lost)
-	case b != nil && r.hasReplica() && engine.IsDamaged(b.Log.Info()):
+	case b != nil && r.hasReplica() && engine.Losses(b.Log.Info()).IsDamaged():
 		return "the store has discarded damaged messages; " + lost
 	}
 	return ""
