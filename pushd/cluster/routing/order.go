@@ -16,12 +16,19 @@ func (ow *owner) awaitsOldOwner(f *fanOut) bool {
 	for i := range f.batch.Messages {
 		if m := &f.batch.Messages[i]; m.needsOneOrder() {
 			p := ow.part(m.To.Partition())
-			if p != nil && p.openedAt != 0 && !p.settled(ow.live) && ow.host.Now()-p.openedAt < ow.orderWait() {
+			if p != nil && p.openedAt != 0 && !p.settled(ow.live) && ow.expectsFollowers(p) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// expectsFollowers reports whether the missing gateways may still follow. If all members have the same list, they
+// choose the same owner, and one that is merely slow does so before its link fails.
+func (ow *owner) expectsFollowers(p *part) bool {
+	waited := ow.host.Now() - p.openedAt
+	return waited < ow.orderWait() || waited < ow.host.Limits().Silence && ow.routes.statuses.agreed()
 }
 
 // fanOutInOrder sends a batch to the gateways, or queues it after the earlier batches of its entry node.

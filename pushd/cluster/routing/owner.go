@@ -56,7 +56,7 @@ type part struct {
 	followers    set       // gateways whose subscriptions are all here
 	fewFollowers [1]uint64 // the memory of followers for up to 64 nodes
 	subscribers  subscribers
-	openedAt     time.Duration // when the first gateway followed; 0 once the partition has been settled
+	openedAt     time.Duration // when a gateway last followed; 0 if that has settled the partition
 	outdated     set           // former followers whose subscriptions are not deleted yet
 	rooms        map[string]*room
 	names        *int // see owner
@@ -114,7 +114,7 @@ func (ow *owner) onFollow(from *peer, r *reader) {
 		}
 		p := ow.part(id)
 		if p == nil {
-			p = &part{openedAt: now, names: &ow.names}
+			p = &part{names: &ow.names}
 			p.followers = p.fewFollowers[:]
 			*ow.parts.add(id) = p
 		}
@@ -129,6 +129,7 @@ func (ow *owner) onFollow(from *peer, r *reader) {
 			}
 		}
 		p.followers.put(from.slot, true)
+		p.openedAt = now
 		if p.settled(ow.live) {
 			p.openedAt = 0
 		}

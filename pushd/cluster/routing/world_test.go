@@ -332,6 +332,7 @@ type simLink struct {
 	back     *simLink // that it has met
 	queue    [][]byte
 	waiting  time.Duration // since when; 0 if it is idle
+	latency  time.Duration // if it is higher than that of its nodes
 	up, lost bool
 	listed   bool // in world.stuck
 	flying   bool
@@ -366,7 +367,7 @@ func (l *simLink) begin() {
 	}
 	if !l.flying && !l.listed {
 		l.flying = true
-		l.from.w.after(max(l.from.latency, l.to.latency), l.check)
+		l.from.w.after(max(l.from.latency, l.to.latency, l.latency), l.check)
 	}
 }
 
