@@ -13,7 +13,22 @@ type gaps struct {
 	gapForAllAt  time.Duration // the last gap for all receivers, which covers every earlier loss
 	reported     uint64
 	unheard      markers // the receivers that no owner knew of, while this node expected members but had none yet
+	collected    collectedGaps
 }
+
+// collectedGaps are the receivers whose gap is due. After a stall or an outage, each member sends its own markers, and
+// each gap makes an application reload. A gateway therefore waits until no more markers arrive.
+type collectedGaps struct {
+	names      map[partition.Name]bool
+	partitions map[partition.ID]bool
+	tickAt     time.Duration
+	quiet, age time.Duration // since the last and the first marker; only the time in which the node ran
+}
+
+const (
+	gapQuiet  = time.Second
+	gapAgeMax = 10 * time.Second
+)
 
 func (gw *gateway) serving() bool { return gw.servingSince != 0 }
 
@@ -48,25 +63,55 @@ func (gw *gateway) applyMarkers(m markers) {
 	if gw.servingSince == 0 || m.newest < gw.servingSince {
 		return
 	}
-	names, partitions := map[partition.Name]bool{}, map[partition.ID]bool{}
+	for _, id := range m.allPartitions() {
+		gw.noteTrouble(id)
+	}
+	if m.newest < gw.gapForAllAt {
+		return
+	}
+	now, c := gw.host.Now(), &gw.collected
+	if c.isEmpty() {
+		*c = collectedGaps{names: map[partition.Name]bool{}, partitions: map[partition.ID]bool{}, tickAt: now}
+	}
 	for name, since := range m.names {
 		if gw.subscribed(name) && gw.subscribedSince(name.Partition(), since) {
-			names[name] = true
+			c.names[name], c.quiet = true, 0
 		}
 	}
 	for id, since := range m.partitions {
 		if gw.subscribedSince(id, since) {
-			partitions[id] = true
+			c.partitions[id], c.quiet = true, 0
 		}
 	}
-	for _, id := range m.allPartitions() {
-		gw.noteTrouble(id)
+	if gw.view.SteadyFor(now) >= gw.host.Limits().Silence || !gw.self.owning { // or it is about to hand its clients over
+		gw.sendGaps()
 	}
-	if len(names)+len(partitions) > 0 && m.newest >= gw.gapForAllAt {
-		if partitions[partition.Everyone] {
-			gw.gapForAllAt = gw.host.Now()
-		}
-		gw.reported++
-		gw.host.Missed(func(name partition.Name) bool { return names[name] || partitions[name.Partition()] })
+}
+
+func (c *collectedGaps) isEmpty() bool { return len(c.names)+len(c.partitions) == 0 }
+
+func (gw *gateway) sendGapsIfDue(now time.Duration) {
+	c := &gw.collected
+	ran := now - c.tickAt
+	if ran > 2*TickEvery { // a stall, after which more markers follow
+		ran, c.quiet = TickEvery, 0
 	}
+	c.tickAt, c.quiet, c.age = now, c.quiet+ran, c.age+ran
+	if c.quiet >= gapQuiet || c.age >= gapAgeMax {
+		gw.sendGaps()
+	}
+}
+
+// sendGaps must be called before another node gets a replay buffer or a position of this gateway.
+func (gw *gateway) sendGaps() {
+	c := gw.collected
+	if c.isEmpty() {
+		return
+	}
+	gw.collected = collectedGaps{}
+	if c.partitions[partition.Everyone] {
+		gw.gapForAllAt = gw.host.Now()
+	}
+	gw.reported++
+	gw.host.Missed(func(name partition.Name) bool { return c.names[name] || c.partitions[name.Partition()] })
 }

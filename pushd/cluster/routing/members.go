@@ -194,6 +194,7 @@ func (n *Node) fail(p *peer) {
 // SetOwning says whether this node accepts partitions. A node gives them away before it stops or is upgraded.
 func (n *Node) SetOwning(owning bool) {
 	n.self.owning = owning
+	n.gateway.sendGaps()
 	n.routes.markStale()
 	n.statuses.broadcast()
 	n.reroute()

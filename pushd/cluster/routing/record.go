@@ -126,6 +126,7 @@ func (n *Node) handle(from *peer, record Record) error {
 	case kindBackup:
 		n.backups.onBackup(from, r)
 	case kindRead:
+		n.gateway.sendGaps()
 		n.host.ReadReplay(Ticket{from: from, serial: r.Uint()}, r.Bytes())
 	default:
 		n.handlePrevious(record.kind, from, r)

@@ -414,7 +414,7 @@ func TestExport(t *testing.T) {
 	successor.do(func() { successor.Attend("room", "ann", "", true) })
 	away.resume()
 	w.announce(0)
-	if w.run(time.Second); away.gaps == 0 || len(successor.frames) > 0 {
+	if w.run(time.Second + gapQuiet); away.gaps == 0 || len(successor.frames) > 0 {
 		t.Errorf("%d gaps, frames %v", away.gaps, successor.frames)
 	}
 }

@@ -56,6 +56,7 @@ func (n *Node) expireWaits(now, silence time.Duration) {
 func (n *Node) reportLosses(now time.Duration) {
 	n.previous.tick(now)
 	n.gateway.reportUnheard()
+	n.gateway.sendGapsIfDue(now)
 	n.losses.dropped.expire(now)
 }
 
