@@ -164,7 +164,7 @@ func serve(ctx context.Context, n *node.Node, log *slog.Logger, successor bool) 
 		}
 		go adoption.Run(ctx) // ends with the old process, or with ctx
 	}
-	o := daemon.Options{Log: log, Notify: notify, Status: n.StatusLine}
+	o := daemon.Options{Log: log, Notify: notify, Status: n.StatusLine, Remaining: n.Connections}
 	parts := []daemon.Part{{Name: "node", Start: n.Start, Stop: n.Stop}, {Name: "knobs", Start: n.AwaitKeepers}}
 	if notify.WatchdogInterval() > 0 {
 		probe := n.SelfProbe()

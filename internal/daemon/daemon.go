@@ -30,6 +30,7 @@ type Options struct {
 	Log         *slog.Logger
 	Notify      *Notifier                   // nil: no systemd
 	StopTimeout time.Duration               // for all parts together; 0 = 30 s
+	Remaining   func() int64                // the work that a stop has left; while it falls, StopTimeout is extended. nil = never
 	Probe       func(context.Context) error // asked before each WATCHDOG=1; nil = it is not fed
 	Status      func() string               // the line of systemctl status, asked again every 10 s; nil = none
 	Signals     <-chan os.Signal            // nil = SIGINT and SIGTERM of the process
@@ -200,8 +201,7 @@ func (p *process) tell(ctx context.Context) {
 
 // stop stops the parts in reverse order, each even when another did not.
 func (p *process) stop(parts []Part) error {
-	p.Notify.Stopping(p.StopTimeout + stopGrace)
-	ctx, cancel := context.WithTimeout(context.Background(), p.StopTimeout)
+	ctx, cancel := p.beginStop()
 	defer cancel()
 	var errs []error
 	for i := len(parts) - 1; i >= 0; i-- {
@@ -230,7 +230,7 @@ func (p *process) stopOne(ctx context.Context, stop func(context.Context) error)
 		case err := <-done:
 			return err
 		case <-late:
-			return fmt.Errorf("timed out after %s", p.StopTimeout)
+			return context.Cause(ctx)
 		case s := <-p.Signals:
 			if p.again() {
 				return ErrForced

@@ -27,6 +27,9 @@ func (n *Node) Stop(ctx context.Context) error {
 	return nil
 }
 
+// Connections returns the number of open client connections, which shows the progress of a stop.
+func (n *Node) Connections() int64 { return n.shared.Counts.Open.Load() }
+
 func (n *Node) hasLeft() bool {
 	select {
 	case <-n.Left():
