@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"log/slog"
 
 	"github.com/pushfleet/pushfleet/internal/health"
@@ -9,6 +10,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 	"github.com/pushfleet/pushfleet/pushd/api"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
+	backend "github.com/pushfleet/pushfleet/pushd/api/pusher"
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/broker/events"
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
@@ -151,10 +153,15 @@ func (n *Node) buildGateway() error {
 // buildRouter creates the routing table, and the webhooks to which it reports presence.
 func (n *Node) buildRouter(clock *reactor.Clock, messages *slab.Messages) (*router.Router, error) {
 	setOnline := func(name string, online bool) bool { return n.fleet != nil && n.fleet.SetOnline(name, online) }
+	awaitBackup := func(ctx context.Context) {
+		if n.fleet != nil {
+			n.fleet.AwaitBackup(ctx)
+		}
+	}
 	feeds := events.Config{Node: n.cfg.NodeName, Epoch: n.epoch, Knobs: n.knobs.events, Log: n.log}
 	presence := &webhooks.Presence{}
 	if n.cfg.Events.Fleet {
-		feeds.Fleet = setOnline
+		feeds.Fleet, feeds.AwaitBackup = setOnline, awaitBackup
 		n.pusher.users = presence
 	}
 	n.events = events.NewFeeds(feeds)
@@ -171,7 +178,7 @@ func (n *Node) buildRouter(clock *reactor.Clock, messages *slab.Messages) (*rout
 		c.Known = n.fleet.Known
 		c.Share = n.fleet.Share
 	}
-	n.pusher.buildWebhooks(n.knobs.events, setOnline, n.log)
+	n.pusher.buildWebhooks(backend.WebhookConfig{Fleet: setOnline, AwaitBackup: awaitBackup, Log: n.log}, n.knobs.events)
 	if !n.cfg.Shadow { // which lets nothing out
 		n.pusher.watch(&c)
 	}

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"log/slog"
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -27,8 +26,9 @@ type pusherParts struct {
 	users  *webhooks.Presence // nil without --events-fleet
 }
 
-func (p *pusherParts) buildWebhooks(k events.Knobs, setOnline func(subject string, present bool) bool, log *slog.Logger) {
-	p.hooks = backend.NewWebhooks(backend.WebhookConfig{Apps: &p.apps, BytesMax: k.Bytes.Get, RetryMax: k.Retry.Get, Fleet: setOnline, Log: log})
+func (p *pusherParts) buildWebhooks(c backend.WebhookConfig, k events.Knobs) {
+	c.Apps, c.BytesMax, c.RetryMax = &p.apps, k.Bytes.Get, k.Retry.Get
+	p.hooks = backend.NewWebhooks(c)
 }
 
 // watch adds the webhooks to the router's configuration.

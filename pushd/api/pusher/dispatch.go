@@ -78,6 +78,9 @@ func (w *Webhooks) send(q *queue, app *pusher.App, b *batch) {
 	to := q.app
 	if app != nil && app.WebhookURL != "" {
 		to = redact.URL(app.WebhookURL)
+		if w.AwaitBackup != nil {
+			w.AwaitBackup(w.ctx)
+		}
 		failure = q.sender.Post(w.ctx, requestFor(app, b.events))
 	}
 	if failure != nil {

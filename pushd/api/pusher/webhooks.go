@@ -32,8 +32,10 @@ type WebhookConfig struct {
 	// Fleet is told when a subject gets its first connection on this node or loses its last one, under a lock.
 	// The one node for which that changes the state of the whole fleet then gets a call of Report, also if this
 	// node crashes. Fleet returns false if this node is the whole fleet.
-	Fleet     func(subject string, present bool) bool
-	Transport http.RoundTripper // nil: the default
+	Fleet func(subject string, present bool) bool
+	// AwaitBackup, if set, is called before each request. It waits until the fleet would report a crash of this node.
+	AwaitBackup func(context.Context)
+	Transport   http.RoundTripper // nil: the default
 }
 
 // Webhooks sends the events of all applications. Its methods may be called from any goroutine, and only Close,

@@ -53,6 +53,8 @@ type Config struct {
 	// Fleet turns on the events for the whole fleet, and leads to calls of Feed.InFleet. It is told of each
 	// user.online and user.offline, under a lock. It returns false if this node is the whole fleet.
 	Fleet func(user string, online bool) bool
+	// AwaitBackup, if set, is called before each request. It waits until the fleet would report a crash of this node.
+	AwaitBackup func(context.Context)
 }
 
 // Feed is what a node has to tell its back end. Its methods may be called from any

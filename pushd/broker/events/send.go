@@ -115,6 +115,9 @@ func (f *Feed) attempt(r *request) *webhook.Failure {
 	if t, err := f.Load(); err == nil {
 		f.Target = t
 	}
+	if f.AwaitBackup != nil {
+		f.AwaitBackup(f.ctx)
+	}
 	return f.sender.Post(f.ctx, f.request(r))
 }
 

@@ -208,9 +208,15 @@ func (f *Fleet) Release(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, f.Knobs.Silence.Get())
 	defer cancel()
 	f.do(func() { f.core.SetOwning(false) })
+	f.await(ctx, func() bool { return f.core.Released() })
+}
+
+// await waits until the state machine meets a condition, or ctx ends.
+func (f *Fleet) await(ctx context.Context, condition func() bool) {
 	for {
-		released := true
-		if f.do(func() { released = f.core.Released() }); released {
+		met := true
+		f.do(func() { met = condition() })
+		if met {
 			return
 		}
 		select {

@@ -1,5 +1,10 @@
 package fleet
 
+import (
+	"context"
+	"time"
+)
+
 // OnlineUsers is the part of the node that tells back ends who is online in the fleet.
 type OnlineUsers interface {
 	// Each calls f with every user who counts as online on this node.
@@ -23,6 +28,19 @@ func (f *Fleet) SetOnline(user string, online bool) bool {
 	defer f.changes.mu.Unlock()
 	f.changes.turns = append(f.changes.turns, userTurn{user, online})
 	return true
+}
+
+// AwaitBackup waits until another node knows who is online here, for at most a second. Call it before a back end
+// hears of a user, or a crash could leave that user online there for ever.
+func (f *Fleet) AwaitBackup(ctx context.Context) {
+	if !f.linked.Load() {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	done := func() bool { return true }
+	f.do(func() { done = f.core.BackUp() })
+	f.await(ctx, done)
 }
 
 // Online does nothing on a node that is only the backup of a node that wants these reports.

@@ -93,5 +93,9 @@ func (n *Node) ReplayRead(t Ticket, buffer []byte) { n.recalls.replayRead(t, buf
 // leads to Host.Online if that is news for the fleet.
 func (n *Node) SetOnline(user string, online bool) { n.online.setOnline(user, online) }
 
+// BackUp sends the online users to the node that reports them as offline if this node crashes. done returns true once
+// that node has them, or cannot get them now.
+func (n *Node) BackUp() (done func() bool) { return n.backups.backUp() }
+
 // KnownOnline is SetOnline for a user who has been reported already.
 func (n *Node) KnownOnline(user string) { n.online.knownOnline(user) }

@@ -17,8 +17,10 @@ type backups struct {
 	*peers
 	online *onlineUsers
 
-	backup   *peer    // nil if no member has this node's current list
-	unbacked []string // users whose state the backup lacks
+	backup      *peer    // nil if no member has this node's current list
+	unbacked    []string // users whose state the backup lacks
+	unconfirmed bool     // changes were sent after the request with lastAsked
+	lastAsked   uint64   // serial
 
 	copies map[string]*userCopy // by the name of the gateway
 }
@@ -74,10 +76,21 @@ func (bk *backups) sendBackup() {
 			w.bool(bk.online.includes(bk.unbacked[0]))
 		}
 		bk.send(bk.backup, w, true)
+		bk.unconfirmed = true
 	}
 	if len(bk.unbacked) == 0 {
 		bk.unbacked = nil
 	}
+}
+
+func (bk *backups) backUp() (done func() bool) {
+	bk.sendBackup()
+	p := bk.backup
+	if p != nil && bk.unconfirmed {
+		bk.lastAsked, bk.unconfirmed = bk.online.gateway.askToConfirm(p), false
+	}
+	serial := bk.lastAsked
+	return func() bool { return p == nil || p != bk.backup || p.confirmed >= serial || p.state.Unresponsive() }
 }
 
 func (bk *backups) onBackup(from *peer, r *reader) {

@@ -130,3 +130,26 @@ func TestSuccessorDecidesOpenTurns(t *testing.T) {
 		t.Errorf("%v", w.turns)
 	}
 }
+
+func TestCrashRightAfterTheBackupIsReported(t *testing.T) {
+	w := newWorld(t, 1, 3)
+	w.run(reconnectGrace)
+	n := w.nodes[0]
+	var done func() bool
+	n.do(func() {
+		n.SetOnline("ann", true)
+		done = n.BackUp()
+	})
+	if done() {
+		t.Fatal("done before the backup has confirmed")
+	}
+	w.run(4 * n.latency) // shorter than a tick
+	if !done() {
+		t.Fatal("not done after a round trip")
+	}
+	n.dead = true
+	w.run(15 * time.Second)
+	if len(w.turns) != 1 || w.turns[0].user != "ann" || w.turns[0].online {
+		t.Errorf("got %v", w.turns)
+	}
+}
