@@ -9,6 +9,7 @@ package storeloss
 import (
 	"fmt"
 	"maps"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -130,4 +131,22 @@ func Rollback(end uint64, now time.Time) map[string]string {
 	metadata := Stream{Now: now}.with(end)
 	metadata[keyRolledBack] = strconv.FormatUint(end, 10)
 	return metadata
+}
+
+// Restore is where a restore has put the messages of a backup.
+type Restore struct {
+	Start, End uint64   // the positions before and after all restored messages
+	Origins    []uint64 // the former positions of the backup's messages, which come first; sorted
+}
+
+// FollowStart returns the start of a follow of the backup. Readers translate a position from before the restore, but
+// the backup of a younger store has positions that this store has yet to use.
+func (r Restore) FollowStart(since uint64) uint64 {
+	switch earlier, _ := slices.BinarySearch(r.Origins, since+1); {
+	case since < r.Start:
+		return since
+	case earlier < len(r.Origins):
+		return r.Start + uint64(earlier)
+	}
+	return r.End
 }

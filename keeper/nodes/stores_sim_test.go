@@ -1,6 +1,7 @@
 package nodes
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -10,32 +11,36 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/storelife"
 	"github.com/pushfleet/pushfleet/internal/storeplan"
 	"github.com/pushfleet/pushfleet/keeper/state"
 )
 
 var (
 	simFirst = flag.Uint64("sim.first", 0, "the first seed of TestSimulatedStores")
-	simSeeds = flag.Uint64("sim.seeds", 200, "the number of seeds of TestSimulatedStores")
+	simSeeds = flag.Uint64("sim.seeds", 600, "the number of seeds of TestSimulatedStores")
 )
 
-// TestSimulatedStores lets hosts fail, come and go under stored traffic. A confirmed message must stay in the fleet's
+// TestSimulatedStores lets hosts fail, come and go under stored traffic, and crash after any action of their life cycle.
+// A confirmed message must stay in the fleet's
 // store, unless a new generation gives clients a gap. A new generation needs a cause, and the store must work in the end.
 func TestSimulatedStores(t *testing.T) {
-	reached := map[string]int{}
+	reached, actions := map[string]int{}, map[storelife.Action]int{}
 	for seed := *simFirst; seed < *simFirst+*simSeeds; seed++ {
 		s := newScenario(seed)
+		s.actions = actions
 		if err := s.run(); err != nil {
 			t.Errorf("seed %d: %v\n%s", seed, err, strings.Join(s.log, "\n"))
 		}
-		for what, text := range map[string]string{"growth": `"source"`, "two copies": `"complete"`, "shrink": `"shrinking"`, "replacement": `"generation":2`} {
+		for what, text := range map[string]string{"growth": `"source"`, "two copies": `"complete"`, "shrink": `"shrinking"`, "replacement": `"generation":2`,
+			"loss": "reports a loss", "restore": "is restored", "reboot": "reboots"} {
 			if strings.Contains(strings.Join(s.log, ""), text) {
 				reached[what]++
 			}
 		}
 	}
-	if t.Log(reached); *simSeeds >= 200 && len(reached) < 4 {
-		t.Errorf("the seeds reached only %v", reached)
+	if t.Log(reached, actions); *simSeeds >= 600 && (len(reached) < 7 || len(actions) < 10) {
+		t.Errorf("the seeds reached only %v and %v", reached, actions)
 	}
 }
 
@@ -73,6 +78,7 @@ func (s *scenario) run() error {
 		return err
 	}
 	s.copies[s.hosts[0]] = []disk{s.hosts[0].disk}
+	s.crashes = true
 	for range 25 {
 		s.disturb()
 		for range []int{0, 1, 2, 5, 16}[s.rand.IntN(5)] {
@@ -84,10 +90,13 @@ func (s *scenario) run() error {
 	if err := s.settle(); err != nil {
 		return err
 	}
+	if s.excuses > 0 { // a replaced directory cannot always rule out a loss
+		s.excuses += uint64(len(s.record.Losses))
+	}
 	if store := s.record.Of(""); store.Generation > 1+s.excuses {
 		return fmt.Errorf("generation %d gives a needless gap", store.Generation)
 	}
-	return nil
+	return cmp.Or(s.fault, s.checkUsers(s.members()[0]))
 }
 
 func (s *scenario) members() []*host { return slices.DeleteFunc(slices.Clone(s.hosts), s.removed) }
@@ -96,6 +105,12 @@ func (s *scenario) stepWithTraffic() error {
 	s.step()
 	h := s.members()[s.rand.IntN(len(s.members()))]
 	if !h.up {
+		return nil
+	}
+	if s.rand.IntN(8) == 0 {
+		s.visit(0, h)
+	}
+	if s.rand.IntN(3) == 0 {
 		return nil
 	}
 	// A node that cannot reach the keepers does not learn that a fleet without a store has got one.
@@ -107,9 +122,18 @@ func (s *scenario) stepWithTraffic() error {
 
 func (s *scenario) disturb() {
 	h := s.members()[s.rand.IntN(len(s.members()))]
-	switch n := s.rand.IntN(20); {
+	switch n := s.rand.IntN(24); {
+	case n == 23:
+		s.restore(h)
+	case n >= 21:
+		s.replace(h)
+	case n == 20:
+		s.reboot(h)
 	case n < 6 && h.up:
 		s.note("%s stops", h.name)
+		if n < 3 {
+			s.shutDown(h)
+		}
 		s.stop(h)
 	case n < 9 && !h.up:
 		s.note("%s starts", h.name)
@@ -143,7 +167,7 @@ func (s *scenario) disturb() {
 		for _, name := range s.record.Of("").Names() {
 			s.note("%s loses its directory", name)
 			s.stop(s.host(name))
-			s.host(name).disk = disk{}
+			s.setDisk(s.host(name), disk{})
 		}
 		for _, name := range s.record.Of("").Names() {
 			s.start(s.host(name))
@@ -165,6 +189,59 @@ func (s *scenario) disturb() {
 	}
 }
 
+func (s *scenario) reboot(h *host) {
+	s.note("%s reboots", h.name)
+	s.stop(h)
+	if h.disk.data == keeperapi.DataSingle && h.disk.stream != nil {
+		h.disk.stream.reboot()
+	}
+	s.start(h)
+}
+
+// replace cuts the store's hosts off from the keepers. The operator takes them for lost, and chooses another host.
+func (s *scenario) replace(h *host) {
+	names := s.record.Of("").Names()
+	if slices.Contains(names, h.name) {
+		return
+	}
+	s.note("%v are cut off from the keepers", names)
+	for _, name := range names {
+		s.host(name).cutOff = true
+	}
+	for range 12 {
+		s.step()
+	}
+	s.use(h, true)
+}
+
+// restore adds a backup of an older or a younger store, which has a follow between two messages.
+func (s *scenario) restore(h *host) {
+	disks := s.storeOf(h)
+	if !h.up || disks == nil {
+		return
+	}
+	first := uint64(s.now.Add(-time.Duration(s.rand.IntN(300)) * time.Second).UnixMicro())
+	s.note("a backup from position %d is restored", first)
+	s.streamOf(h, disks).restore(stream{positions: []uint64{first, first + 1}, follow: first})
+}
+
+func (s *scenario) setDisk(h *host, d disk) {
+	s.excuseUnreported(h)
+	h.disk = d
+}
+
+// excuseUnreported is for a host that can no longer tell the keepers what it has confirmed in a replaced directory.
+func (s *scenario) excuseUnreported(h *host) {
+	if r, _ := s.record.Of("").On(h.name); r.Dir == h.disk.Dir {
+		return
+	}
+	for id, m := range s.messages {
+		if slices.Contains(m.hosts, h) && h.disk.messages.has(id) {
+			s.messages[id].excused = true
+		}
+	}
+}
+
 // damage deletes a directory, or puts an earlier copy in its place. The keepers cannot notice a copy that lacks only
 // the writes of the last moments, and no store survives the loss of a majority of its disks.
 func (s *scenario) damage(h *host) {
@@ -175,20 +252,20 @@ func (s *scenario) damage(h *host) {
 		backup = copies[s.rand.IntN(len(copies))]
 	}
 	othersIntact := !slices.ContainsFunc(store.Replicas, func(other keeperapi.Replica) bool {
-		return other.Node != h.name && (s.removed(s.host(other.Node)) || s.host(other.Node).disk.dir != other.Dir || len(s.missingAt(s.host(other.Node))) > 0)
+		return other.Node != h.name && (s.removed(s.host(other.Node)) || s.host(other.Node).disk.Dir != other.Dir || len(s.missingAt(s.host(other.Node))) > 0)
 	})
 	if !recorded || !othersIntact || r.From != "" {
 		return
 	}
 	s.stop(h)
-	if backup.dir == r.Dir && backup.writes < r.Writes {
+	if backup.Dir == r.Dir && backup.Writes < r.Writes {
 		s.note("%s is rolled back", h.name)
-		h.disk = backup
+		s.setDisk(h, backup)
 		h.told = new(*h.told)
 		h.told.Record = s.record // otherwise it serves until it reaches the keepers
 	} else {
 		s.note("%s loses its directory", h.name)
-		h.disk = disk{}
+		s.setDisk(h, disk{})
 	}
 	s.start(h)
 	if store.Copies == 1 || store.Source != "" || len(store.Replicas) == 1 || h.disk.data == keeperapi.DataSingle {
@@ -207,7 +284,7 @@ func (s *scenario) loseTwo(survivor *host) {
 		if h := s.host(name); h != survivor && !s.removed(h) {
 			s.note("%s loses its directory", name)
 			s.stop(h)
-			h.disk = disk{}
+			s.setDisk(h, disk{})
 			s.start(h)
 		}
 	}
@@ -225,6 +302,7 @@ func (s *scenario) remove(h *host) {
 	s.note("%s is removed: %s", h.name, effect)
 	s.trust.Removed[h.name] = state.Removed{At: keeperapi.TimeOf(s.now)}
 	delete(s.trust.Hosts, h.name)
+	s.excuseUnreported(h)
 	s.stop(h)
 }
 
@@ -257,6 +335,7 @@ func (s *scenario) missingAt(hosts ...*host) (missing []int) {
 // settle ends all faults. If the store stays closed, the operator follows the advice of pushctl status.
 func (s *scenario) settle() error {
 	s.note("all faults end")
+	s.crashes = false
 	s.elect()
 	for _, h := range s.members() {
 		if h.cutOff = false; !h.up {
@@ -325,7 +404,7 @@ func (s *scenario) stepUntilQuiet() {
 // intact returns the hosts that have their recorded directory, and have not yet to fill it.
 func (s *scenario) intact() (names []string) {
 	for _, r := range s.record.Of("").Replicas {
-		if d := s.host(r.Node).disk; d.dir == r.Dir && d.writes >= r.Writes && r.Filling == 0 {
+		if d := s.host(r.Node).disk; d.Dir == r.Dir && d.Writes >= r.Writes && r.Filling == 0 {
 			names = append(names, r.Node)
 		}
 	}

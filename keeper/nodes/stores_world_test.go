@@ -1,6 +1,7 @@
 package nodes
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"math/rand/v2"
@@ -8,11 +9,12 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/storelife"
 	"github.com/pushfleet/pushfleet/internal/storeplan"
 	"github.com/pushfleet/pushfleet/keeper/state"
 )
 
-// world runs the leader's real list and record, and the nodes' real choice of roles, with a model of their disks and
+// world runs the leader's real list and record, and the nodes' real life cycle, with a model of their disks and
 // of JetStream. Each step takes a second of virtual time.
 type world struct {
 	rand  *rand.Rand
@@ -29,12 +31,18 @@ type world struct {
 	decoded *keeperapi.Peers
 
 	messages []confirmed
+	users    [2]user // the second does not connect before the end
+	crashes  bool    // a node may crash after each action
+	actions  map[storelife.Action]int
+	fault    error
 }
 
 // confirmed is a message whose publisher was told success.
 type confirmed struct {
-	generation uint64 // of the keepers' record at that time
-	excused    bool   // its node had been replaced, and has not reached the keepers since
+	generation uint64  // of the keepers' record at that time
+	hosts      []*host // that have stored it
+	// excused is set if these were removed, or lost their disks, before they learned that they had been replaced.
+	excused bool
 }
 
 type host struct {
@@ -42,6 +50,7 @@ type host struct {
 	inbox  int
 	joined bool
 	disk   disk
+	loss   string           // as in the file beside the directory
 	told   *keeperapi.Peers // as in fleet.json
 
 	up, cutOff, connected bool
@@ -50,13 +59,16 @@ type host struct {
 	started               time.Time
 	role                  storeplan.Role
 	complete              uint64
-	stored                bool // since it last counted its writes
+	open                  int
+	stored, crashed       bool
+	inspection            storelife.Inspection
 }
 
 type disk struct {
-	dir      string
+	storelife.Label
 	data     keeperapi.StoreData
-	writes   uint64
+	written  int64 // the time of the last write
+	stream   *stream
 	damaged  bool // its node asks for a rebuild, whatever the state of the other replicas
 	messages messageSet
 	group    *group // of a replica that has joined one
@@ -99,12 +111,23 @@ func (w *world) start(h *host) {
 	h.up, h.epoch, h.started, h.complete, h.role = true, w.newID(), w.now, 0, storeplan.Role{}
 	h.told = new(*h.told)
 	h.told.Current = false
+	h.crashed = h.disk.Uncounted != 0
+	h.inspection = storelife.NotInspected
 	if h.disk.data == keeperapi.DataNone {
-		h.disk = disk{dir: w.newID()}
+		h.disk = disk{Label: storelife.Label{Dir: w.newID()}}
 	}
 }
 
+// shutDown is stop without a crash.
+func (w *world) shutDown(h *host) {
+	if h.up {
+		w.act(h, true)
+	}
+	w.stop(h)
+}
+
 func (w *world) stop(h *host) {
+	h.open = 0
 	h.up, h.connected, h.stored, h.role = false, false, false, storeplan.Role{}
 }
 
@@ -119,8 +142,9 @@ func (w *world) elect() {
 func (w *world) removed(h *host) bool { return w.trust.Refuses(h.name) != nil }
 
 func (w *world) offer(h *host) keeperapi.StoreOffer {
-	o := keeperapi.StoreOffer{Dir: h.disk.dir, Data: h.disk.data, Writes: h.disk.writes, Inbox: h.inbox, Joined: h.joined,
-		Recent: w.now.Sub(h.started) < time.Minute, Complete: h.complete, Rebuild: h.disk.damaged && h.role.Copies == 3}
+	o := keeperapi.StoreOffer{Dir: h.disk.Dir, Data: h.disk.data, Writes: h.disk.Writes, Inbox: h.inbox, Joined: h.joined,
+		Recent: w.now.Sub(h.started) < time.Minute, Complete: h.complete, Rebuild: h.disk.damaged && h.open == 3,
+		Unchecked: h.inspection == storelife.Written, Loss: h.loss}
 	if o.Data == keeperapi.DataSingle && h.inbox == 3 && !h.joined {
 		o.Data = keeperapi.DataGrowing
 	}
@@ -132,6 +156,9 @@ func (w *world) peer(h *host) keeperapi.Peer {
 	if h.role.Spare {
 		p.Inbox = 3
 	}
+	if p.Inbox == 3 {
+		p.Copies = h.name
+	}
 	p.Brings = h.role.Copies == 3 && p.Store.Data == keeperapi.DataGrowing
 	return p
 }
@@ -142,7 +169,7 @@ func (w *world) step() {
 	for _, i := range w.rand.Perm(len(w.hosts)) {
 		if h := w.hosts[i]; h.up && w.rand.IntN(5) > 0 {
 			w.talk(h)
-			w.act(h)
+			w.act(h, false)
 		}
 		if w.rand.IntN(len(w.hosts)) == 0 {
 			w.lead()
@@ -218,33 +245,95 @@ func (w *world) host(name string) *host {
 	return w.hosts[slices.IndexFunc(w.hosts, func(h *host) bool { return h.name == name })]
 }
 
-// act is the model of pushd/control/membership.
-func (w *world) act(h *host) {
-	store := h.told.Record.Of("")
-	if h.role = storeplan.RoleOf(store, h.name, w.offer(h)); storeplan.Undecided(store) {
-		h.role = storeplan.UnrecordedRole(w.offer(h), h.told.List, false, false)
+// tick returns a time that is later than all earlier ones.
+func (w *world) tick() int64 {
+	w.now = w.now.Add(1)
+	return w.now.UnixNano()
+}
+
+func (w *world) facts(h *host, stopping bool) *storelife.Facts {
+	f := &storelife.Facts{Node: h.name, Peers: h.told, Offer: w.offer(h), Label: h.disk.Label, Role: h.role, Open: h.open,
+		Barred: stopping, Met: true, Quorum: true, Stored: h.stored, Crashed: h.crashed, Inspection: h.inspection}
+	for _, other := range w.hosts {
+		if other.up {
+			f.Reached = append(f.Reached, other.name)
+		}
 	}
-	switch {
-	case h.role.Start != "" && !h.role.Spare:
-		h.disk = disk{dir: h.role.Start, data: keeperapi.DataSingle}
-	case h.role.Start != "":
-		h.disk = disk{dir: h.role.Start, data: keeperapi.DataReplica}
-	case h.role.Shrink:
-		h.disk.data, h.disk.group = keeperapi.DataSingle, nil
-	case h.role.Copies == 1 && len(store.Joining) > 0 && w.host(store.Joining[0]).up && w.host(store.Joining[1]).up:
-		h.disk.data, h.role.Copies = keeperapi.DataGrowing, 3
+	return f
+}
+
+// act runs a node's life cycle until it waits or crashes. The keepers may hear from the node between two actions.
+func (w *world) act(h *host, stopping bool) {
+	const actionsMax = 30
+	for range actionsMax {
+		step := storelife.Next(w.facts(h, stopping))
+		if step.Action == storelife.Wait {
+			return
+		}
+		w.actions[step.Action]++
+		w.execute(h, step)
+		if h.connected && h.role.Copies == h.open && w.rand.IntN(4) == 0 {
+			w.talk(h)
+		}
+		if w.crashes && w.rand.IntN(30) == 0 {
+			w.note("%s crashes after the action %q", h.name, step.Action)
+			w.stop(h)
+			w.start(h)
+			return
+		}
 	}
-	h.stored = h.stored && h.role.Copies > 0
-	if h.stored && h.told.Current {
-		h.disk.writes++
-		h.stored = false
+	w.fault = fmt.Errorf("the life cycle of %s does not come to rest", h.name)
+}
+
+// execute is the model of pushd/control/membership.
+func (w *world) execute(h *host, step storelife.Step) {
+	d := &h.disk
+	if h.open > 0 && slices.Contains([]storelife.Action{storelife.Open, storelife.Inspect, storelife.StartEmpty, storelife.Shrink}, step.Action) {
+		w.fault = fmt.Errorf("%s takes the action %q while its store is open", h.name, step.Action)
+	}
+	switch step.Action {
+	case storelife.Announce:
+		h.role = step.Role
+	case storelife.Open:
+		d.Label = d.Opened(w.tick(), step.Role.Copies, h.told.Current)
+		h.open = step.Role.Copies
+		h.inspection = storelife.NotInspected
+	case storelife.Close:
+		h.open = 0
+	case storelife.Count:
+		d.Label = d.Counted(w.tick())
+		h.stored, h.crashed = false, false
+	case storelife.Relabel:
+		d.Label = step.Label
+	case storelife.Inspect:
+		h.inspection = storelife.Untouched
+		if d.written > step.Since {
+			h.inspection = storelife.Written
+		}
+	case storelife.Report:
+		h.loss = step.Loss
+		if h.loss != "" {
+			w.note("%s reports a loss", h.name)
+		}
+	case storelife.StartEmpty:
+		*d = disk{Label: storelife.Label{Dir: step.Role.Start}, data: keeperapi.DataSingle}
+		if step.Role.Spare {
+			d.data = keeperapi.DataReplica
+		}
+		h.stored, h.crashed = false, false
+		h.complete = 0
+		h.inspection = storelife.NotInspected
+	case storelife.Shrink:
+		d.data, d.group = keeperapi.DataSingle, nil
+	case storelife.Grow:
+		d.data = keeperapi.DataGrowing
 	}
 }
 
 // replicas returns the running replicas that h has in its record.
 func (w *world) replicas(h *host) (running []*host) {
 	for _, r := range h.told.Record.Of("").Replicas {
-		if other := w.host(r.Node); other.up && other.role.Copies == 3 && other.disk.dir == r.Dir && !w.removed(other) {
+		if other := w.host(r.Node); other.up && other.open == 3 && other.disk.Dir == r.Dir && !w.removed(other) {
 			running = append(running, other)
 		}
 	}
@@ -255,7 +344,7 @@ func (w *world) replicas(h *host) (running []*host) {
 func (w *world) cluster(h *host) []*host {
 	g := h.disk.group
 	return slices.DeleteFunc(slices.Clone(w.hosts), func(other *host) bool {
-		return g == nil || !slices.Contains(g[:], other.disk.dir) || other.disk.group != g || !other.up || other.role.Copies != 3 || w.removed(other)
+		return g == nil || !slices.Contains(g[:], other.disk.Dir) || other.disk.group != g || !other.up || other.open != 3 || w.removed(other)
 	})
 }
 
@@ -268,7 +357,7 @@ func (w *world) replicate() {
 		}
 		fresh := slices.DeleteFunc(slices.Clone(recorded), func(other *host) bool { return other.disk.group != nil })
 		if len(fresh) == 3 && !slices.ContainsFunc(fresh, func(other *host) bool { return !slices.Equal(w.replicas(other), recorded) }) {
-			g := &group{fresh[0].disk.dir, fresh[1].disk.dir, fresh[2].disk.dir}
+			g := &group{fresh[0].disk.Dir, fresh[1].disk.Dir, fresh[2].disk.Dir}
 			fresh[0].disk.group, fresh[1].disk.group, fresh[2].disk.group = g, g, g
 		}
 		members := w.cluster(h)
@@ -277,17 +366,19 @@ func (w *world) replicate() {
 		}
 		store := h.told.Record.Of("")
 		for i, dir := range h.disk.group {
-			silent := !slices.ContainsFunc(members, func(m *host) bool { return m.disk.dir == dir })
+			silent := !slices.ContainsFunc(members, func(m *host) bool { return m.disk.Dir == dir })
 			if silent && len(fresh) == 1 && !slices.ContainsFunc(store.Replicas, func(r keeperapi.Replica) bool { return r.Dir == dir }) {
-				h.disk.group[i], fresh[0].disk.group = fresh[0].disk.dir, h.disk.group
+				h.disk.group[i], fresh[0].disk.group = fresh[0].disk.Dir, h.disk.group
 				members, fresh = append(members, fresh[0]), nil
 			}
 		}
 		for _, other := range members {
 			h.disk.messages.merge(other.disk.messages)
+			h.disk.stream = cmp.Or(h.disk.stream, other.disk.stream)
 		}
 		for _, other := range members {
 			other.disk.messages.merge(h.disk.messages)
+			other.disk.stream = h.disk.stream
 		}
 		if len(members) == 3 && w.offer(h).Data == keeperapi.DataGrowing {
 			h.disk.data = keeperapi.DataReplica
@@ -310,9 +401,9 @@ func (w *world) storeOf(h *host) []*host {
 	for _, p := range peers {
 		switch at := w.host(p.ID); {
 		case p.Inbox == 0 || !at.up || w.removed(at):
-		case p.Inbox == 1 && at.role.Copies == 1:
+		case p.Inbox == 1 && at.open == 1:
 			return []*host{at}
-		case p.Inbox == 3 && at.role.Copies == 3 && len(w.cluster(at)) >= 2 && at.told.Record.Of("").Source == "":
+		case p.Inbox == 3 && at.open == 3 && len(w.cluster(at)) >= 2 && at.told.Record.Of("").Source == "":
 			return w.cluster(at)
 		}
 	}
@@ -331,6 +422,7 @@ func (w *world) send(h *host) (stored, ok bool) {
 	if disks == nil {
 		return false, !w.expectsStore(h)
 	}
+	w.append(w.streamOf(h, disks))
 	if len(disks) == 3 && w.rand.IntN(2) == 0 { // a majority is enough
 		late := w.rand.IntN(3)
 		disks = slices.Delete(disks, late, late+1)
@@ -338,8 +430,9 @@ func (w *world) send(h *host) (stored, ok bool) {
 	generation := w.record.Of("").Generation
 	for _, at := range disks {
 		at.disk.messages.add(len(w.messages))
+		at.disk.written = w.tick()
 		at.stored = true
 	}
-	w.messages = append(w.messages, confirmed{generation: generation, excused: disks[0].told.Record.Of("").Generation < generation})
+	w.messages = append(w.messages, confirmed{generation: generation, hosts: disks})
 	return true, true
 }

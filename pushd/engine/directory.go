@@ -15,19 +15,11 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/internal/durable"
+	"github.com/pushfleet/pushfleet/internal/storelife"
 )
 
 // labelFile is beside the streams, so that it is copied, moved and deleted with them.
 const labelFile = "label.v1.json"
-
-// Label identifies a store directory; see keeperapi.Replica.
-type Label struct {
-	Dir    string `json:"dir"`
-	Writes uint64 `json:"writes"`
-	Node   string `json:"node"` // the last that used it
-	// Unchecked is the time, in ns since 1970, since which a single store has served without the keepers' check, or 0.
-	Unchecked int64 `json:"unchecked,omitempty"`
-}
 
 // Contents is what a Store.Dir holds.
 type Contents struct {
@@ -57,7 +49,7 @@ func (s *Store) holdsStore(folder string) bool {
 }
 
 // Label returns the directory's label, which is empty if it has none.
-func (s *Store) Label() (Label, error) {
+func (s *Store) Label() (storelife.Label, error) {
 	if s.holdsStore(dirAlone) {
 		return readLabel(filepath.Join(s.Dir, dirAlone))
 	}
@@ -65,16 +57,16 @@ func (s *Store) Label() (Label, error) {
 }
 
 // readLabel takes a damaged label for none, because it identifies nothing.
-func readLabel(dir string) (l Label, err error) {
+func readLabel(dir string) (l storelife.Label, err error) {
 	text, err := os.ReadFile(filepath.Join(dir, labelFile))
 	if errors.Is(err, fs.ErrNotExist) || err == nil && json.Unmarshal(text, &l) != nil {
-		return Label{}, nil
+		return storelife.Label{}, nil
 	}
 	return l, err
 }
 
 // SetLabel labels the streams in the directory. It never labels a folder that has been emptied.
-func (s *Store) SetLabel(l Label) (err error) {
+func (s *Store) SetLabel(l storelife.Label) (err error) {
 	for _, folder := range []string{dirAlone, dirTogether} {
 		if s.holdsStore(folder) {
 			err = errors.Join(err, s.writeLabel(folder, l))
@@ -83,17 +75,32 @@ func (s *Store) SetLabel(l Label) (err error) {
 	return err
 }
 
-func (s *Store) writeLabel(folder string, l Label) error {
+func (s *Store) writeLabel(folder string, l storelife.Label) error {
 	l.Node = s.Node
 	text, _ := json.Marshal(l) // only numbers and strings
 	return durable.WriteFile(filepath.Join(s.Dir, folder, labelFile), text, 0o600)
 }
 
-// Opened returns the time after which the server could take writes.
-func (e *Engine) Opened() time.Time { return e.opened }
-
 // WrittenSince returns the streams of a closed single store that got a record after a time.
-func (s *Store) WrittenSince(since time.Time, log *slog.Logger) (names []string, err error) {
+func (s *Store) WrittenSince(ctx context.Context, since time.Time, log *slog.Logger) ([]string, error) {
+	var names []string
+	err := s.interruptible(ctx, func() (err error) {
+		names, err = s.writtenSince(ctx, since, log)
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	return names, nil
+}
+
+func (s *Store) writtenSince(ctx context.Context, since time.Time, log *slog.Logger) (names []string, err error) {
+	for _, damage := range s.Format.FindDamage(filepath.Join(s.Dir, dirAlone), false, func() bool { return ctx.Err() == nil }) {
+		return nil, damage // a server would cut the damaged blocks off
+	}
+	if ctx.Err() != nil {
+		return nil, ctx.Err()
+	}
 	e := &Engine{cfg: Config{Node: s.Node, Store: s, Log: log}}
 	conn, end, err := e.private(filepath.Join(s.Dir, dirAlone))
 	if err != nil {
@@ -104,7 +111,7 @@ func (s *Store) WrittenSince(since time.Time, log *slog.Logger) (names []string,
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), askMax)
+	ctx, cancel := context.WithTimeout(ctx, askMax)
 	defer cancel()
 	list := js.ListStreams(ctx)
 	for stream := range list.Info() {
@@ -116,7 +123,7 @@ func (s *Store) WrittenSince(since time.Time, log *slog.Logger) (names []string,
 }
 
 // StartEmpty prepares a closed directory for an empty store or replica. It returns where it has moved older files.
-func (s *Store) StartEmpty(l Label, replica bool) (kept []string, err error) {
+func (s *Store) StartEmpty(l storelife.Label, replica bool) (kept []string, err error) {
 	for _, folder := range []string{dirTogether, dirAlone} { // the label of the latter counts, so it goes last
 		aside, err := s.setAside(folder)
 		if err != nil {
@@ -140,9 +147,9 @@ func (s *Store) StartEmpty(l Label, replica bool) (kept []string, err error) {
 }
 
 // BeginGrowth makes Contents.Growing true, also after a power failure.
-func (s *Store) BeginGrowth(l Label) error { return s.create(dirTogether, l) }
+func (s *Store) BeginGrowth(l storelife.Label) error { return s.create(dirTogether, l) }
 
-func (s *Store) create(folder string, l Label) error {
+func (s *Store) create(folder string, l storelife.Label) error {
 	if err := os.MkdirAll(filepath.Join(s.Dir, folder), 0o700); err != nil {
 		return err
 	}

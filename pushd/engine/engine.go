@@ -65,6 +65,8 @@ type Store struct {
 	CopiesListen string
 	// Brought is called when those have what this node Brings; may be nil.
 	Brought func()
+	// Opening is called after the checks of the start, and before the server can take a write; may be nil.
+	Opening func()
 	// Blanks are subjects whose messages mean nothing, each with more than its stream takes in a second.
 	Blanks map[string]int
 	// Resumed skips the verification before the start: the previous process has just closed the
@@ -82,8 +84,6 @@ type Engine struct {
 	peers   signal.Signal[*[]keeperapi.Peer]
 	ended   chan struct{}
 	probe   *nats.Conn // to the external NATS; see External
-
-	opened time.Time // see Opened
 
 	capacity int64 // bytes that the disk had for streams at the start
 	storeMax int64 // the same, but at least the sum of the streams' limits
@@ -120,7 +120,10 @@ var errClosed = errors.New("the NATS engine is shut down")
 
 // Open starts the server, unless there is a URL, and returns when it takes
 // connections.
-func Open(cfg Config) (*Engine, error) {
+func Open(cfg Config) (*Engine, error) { return OpenContext(context.Background(), cfg) }
+
+// OpenContext is Open, but gives up when ctx is done. ctx does not affect the open engine.
+func OpenContext(ctx context.Context, cfg Config) (*Engine, error) {
 	e := &Engine{cfg: cfg, ended: make(chan struct{})}
 	e.SetPeers(cfg.Peers)
 	e.held.Store(brings(cfg.Peers))
@@ -135,7 +138,15 @@ func Open(cfg Config) (*Engine, error) {
 		e.probe, err = e.connect(cfg.URL)
 		return e, err
 	}
-	return e, e.serve()
+	err := cfg.Store.interruptible(ctx, func() error {
+		err := e.serve(ctx)
+		if err == nil && ctx.Err() != nil {
+			e.shutDown()
+			err = ctx.Err()
+		}
+		return err
+	})
+	return e, err
 }
 
 // SetFleet derives the Tag from the fleet's secret.
@@ -278,8 +289,15 @@ func (e *Engine) Together(c *nats.Conn) bool {
 	return e.server != nil && c.ConnectedClusterName() != ""
 }
 
-// Close ends all connections that the engine has given out, and the server.
+// Close ends all connections that the engine has given out, and the server. When ctx is done, that continues in the background.
 func (e *Engine) Close(ctx context.Context) error {
+	if err := e.cfg.Store.await(ctx, func() error { e.shutDown(); return nil }); err != nil {
+		return fmt.Errorf("the embedded NATS server is still writing to disk: %w", err)
+	}
+	return nil
+}
+
+func (e *Engine) shutDown() {
 	e.mu.Lock()
 	conns := e.conns
 	if !e.closed {
@@ -293,20 +311,10 @@ func (e *Engine) Close(ctx context.Context) error {
 		c.Close()
 	}
 	if e.server == nil {
-		return nil
+		return
 	}
-	done := make(chan struct{})
-	go func() { // ends with the server
-		defer close(done)
-		e.saveCheckpoint()
-		e.server.Shutdown()
-		e.server.WaitForShutdown()
-		e.recordStop()
-	}()
-	select {
-	case <-done:
-		return nil
-	case <-ctx.Done():
-		return fmt.Errorf("the embedded NATS server is still writing to disk: %w", ctx.Err())
-	}
+	e.saveCheckpoint()
+	e.server.Shutdown()
+	e.server.WaitForShutdown()
+	e.recordStop()
 }

@@ -65,11 +65,17 @@ func (e *Engine) private(dir string) (c *nats.Conn, end func(), err error) {
 	if err != nil {
 		return nil, nil, err
 	}
-	s.SetLoggerV2(&logger{&e.cfg, nil, new(atomic.Bool)}, false, false, false) // for Store.cutOff
+	failed := make(chan error, 1)
+	s.SetLoggerV2(&logger{&e.cfg, failed, new(atomic.Bool)}, false, false, false) // for Store.cutOff
 	end = func() { c.Close(); s.Shutdown(); s.WaitForShutdown() }
 	err = errors.New("cannot open the store")
-	if s.Start(); s.ReadyForConnections(startMax) {
-		c, err = nats.Connect("", nats.InProcessServer(s))
+	s.Start()
+	select {
+	case err = <-failed:
+	default:
+		if s.ReadyForConnections(startMax) {
+			c, err = nats.Connect("", nats.InProcessServer(s))
+		}
 	}
 	if err != nil {
 		end()

@@ -106,14 +106,17 @@ func (e *Engine) marker(stream string) string {
 }
 
 // verifyClosed finds damage before the server can serve or truncate it, and makes the streams safe to open. Without
-// readBlocks, it acts only on earlier findings.
-func (e *Engine) verifyClosed(dir string, readBlocks bool) {
+// readBlocks, it acts only on earlier findings. It fails only if ctx is done before it has changed anything.
+func (e *Engine) verifyClosed(ctx context.Context, dir string, readBlocks bool) error {
 	s := e.cfg.Store
 	replica := s.Copies != ""
 	found := map[string]error{}
 	var saved map[string]checkpoint
 	if readBlocks {
-		found = s.Format.FindDamage(dir, replica, func() bool { return true })
+		found = s.Format.FindDamage(dir, replica, func() bool { return ctx.Err() == nil })
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
 		if replica {
 			maps.Copy(found, s.Format.FindMissing(dir))
 		} else {
@@ -127,13 +130,14 @@ func (e *Engine) verifyClosed(dir string, readBlocks bool) {
 		e.cfg.Log.Error("cannot save the intact data of the damaged store: check the disk", "err", err)
 	}
 	if replica {
-		return
+		return nil
 	}
 	if err := e.addMissingBeforeStart(dir, saved, found); err != nil {
 		e.cfg.Log.Warn("cannot check the store for truncated or deleted files: check the disk", "err", err)
 	}
 	e.noteDamage(found)
 	e.logUnrecorded(e.recordLossBeforeStart(dir))
+	return nil
 }
 
 // addMarked adds the findings that are still in marker files. They take precedence, because they may have left no other trace.
@@ -173,7 +177,7 @@ func (e *Engine) reopenToSalvage(dir string) {
 	e.saveCheckpoint()
 	e.checkpoints.mu.Lock()
 	defer e.checkpoints.mu.Unlock()
-	if err := e.reopen(func() { e.verifyClosed(dir, true) }); err != nil {
+	if err := e.reopen(func() { _ = e.verifyClosed(context.Background(), dir, true) }); err != nil {
 		e.cfg.Log.Error("cannot reopen the damaged store: check the disk, and restart the node", "err", err)
 	}
 }

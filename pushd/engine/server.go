@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -20,9 +21,9 @@ const startMax = time.Minute
 // payloadMax is the largest frame that the server takes.
 const payloadMax = 8 << 20
 
-func (e *Engine) serve() error {
-	o, err := e.options()
-	if err != nil {
+func (e *Engine) serve(ctx context.Context) error {
+	o, err := e.options(ctx)
+	if err := cmp.Or(err, ctx.Err()); err != nil {
 		return err
 	}
 	s, err := server.NewServer(o)
@@ -32,9 +33,11 @@ func (e *Engine) serve() error {
 	failed := make(chan error, 1)
 	s.SetLoggerV2(&logger{&e.cfg, failed, &e.writeError}, false, false, false)
 	ready := make(chan bool, 1)
-	starting, cancel := context.WithCancel(context.Background())
+	starting, cancel := context.WithCancel(ctx)
 	defer cancel()
-	e.opened = time.Now()
+	if store := e.cfg.Store; store != nil && store.Opening != nil {
+		store.Opening()
+	}
 	go func() { // ends with the start
 		s.Start()
 		ready <- awaitReady(starting, s)
@@ -70,7 +73,7 @@ func (e *Engine) serve() error {
 			}
 			return nil
 		}
-		err = errors.New("the embedded NATS server was not ready within a minute")
+		err = cmp.Or(ctx.Err(), errors.New("the embedded NATS server was not ready within a minute"))
 	}
 	s.Shutdown()
 	return fmt.Errorf("engine: %w", err)
@@ -89,7 +92,7 @@ func awaitReady(ctx context.Context, s *server.Server) bool {
 	return false
 }
 
-func (e *Engine) options() (*server.Options, error) {
+func (e *Engine) options(ctx context.Context) (*server.Options, error) {
 	o := &server.Options{
 		ServerName: e.cfg.Node, DontListen: e.cfg.Listen == "", NoSigs: true, MaxPayload: payloadMax,
 		PingInterval: idlePingEvery, MaxPingsOut: pingsOut, DisableJetStreamBanner: true,
@@ -109,7 +112,7 @@ func (e *Engine) options() (*server.Options, error) {
 		o.TLSConfig, o.TLSHandshakeFirst, o.TLSTimeout = e.keys.tls(), true, handshakeMax.Seconds()
 	}
 	if e.cfg.Store != nil {
-		return o, e.keep(o)
+		return o, e.keep(ctx, o)
 	}
 	return o, nil
 }

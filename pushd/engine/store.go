@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -87,7 +88,7 @@ func (s *Store) reserved(dir string) (sum int64) {
 }
 
 // keep has a server keep streams.
-func (e *Engine) keep(o *server.Options) (err error) {
+func (e *Engine) keep(ctx context.Context, o *server.Options) (err error) {
 	s := e.cfg.Store
 	if s.Format == nil {
 		return errors.New("engine: Store.Format is not set: use natsformat.Format{}")
@@ -101,7 +102,9 @@ func (e *Engine) keep(o *server.Options) (err error) {
 	if err := os.MkdirAll(o.StoreDir, 0o700); err != nil {
 		return err
 	}
-	e.verifyClosed(o.StoreDir, !s.Resumed)
+	if err := e.verifyClosed(ctx, o.StoreDir, !s.Resumed); err != nil {
+		return err
+	}
 	if err := e.rebooted(); err != nil {
 		e.cfg.Log.Warn("cannot check the store after a reboot; if the machine lost power, clients may skip the next few stored messages", "err", err)
 	}

@@ -24,6 +24,10 @@ const replayMax = 2 * time.Minute
 // ContinueAlone turns a closed replica that has every confirmed message into a single store, or gives up a growth.
 // It can be repeated after an interruption.
 func (s *Store) ContinueAlone(ctx context.Context) error {
+	return s.interruptible(ctx, func() error { return s.continueAlone(ctx) })
+}
+
+func (s *Store) continueAlone(ctx context.Context) error {
 	if s.Contents().Single {
 		_, err := s.setAside(dirTogether)
 		return err

@@ -124,6 +124,32 @@ func TestReplacedStoreReturns(t *testing.T) {
 	f.reads(f.gateway, true, "first", "fourth")
 }
 
+func TestReplacedStoreConfirmsWhileTheKeepersAreDown(t *testing.T) {
+	f, dir := newStoreFleet(t), t.TempDir()
+	old := f.start("old", dir)
+	f.stores(old, "first")
+	old.Stop()
+	fresh := f.start("new", t.TempDir())
+	waitFor(t, "the new store is chosen", func() bool { return f.use("new", true) == nil })
+	f.stores(fresh, "second")
+	c := read(t, fresh, "user=u&resume=1", 0)
+	defer c.conn.Close()
+	for !strings.Contains(c.body.Text(), `"second"`) {
+		c.next("")
+	}
+	f.keepers.Stop(0)
+	old = f.start("old", dir)
+	f.stores(old, "astray")
+	f.keepers.Run(0)
+	for c.next(""); !strings.Contains(c.body.Text(), `"type":"gap"`) || !strings.Contains(c.body.Text(), `"pos"`); {
+		c.next("")
+	}
+	record, err := f.keepers.Client().Stores(t.Context())
+	if err != nil || len(record.Losses) != 1 || record.Losses[0].Node != "old" || record.Losses[0].Generation != 3 {
+		t.Errorf("the record is %+v, %v", record, err)
+	}
+}
+
 func TestOutdatedDirectoryIsNotServed(t *testing.T) {
 	f, dir, earlier, current := newStoreFleet(t), t.TempDir(), t.TempDir(), t.TempDir()
 	n := f.start("store", dir)

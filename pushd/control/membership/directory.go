@@ -14,6 +14,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/durable"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/storelife"
 	"github.com/pushfleet/pushfleet/internal/storeplan"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/engine"
@@ -23,19 +24,21 @@ import (
 // recentFor is how long a node counts as just started; see keeperapi.StoreOffer.Recent.
 const recentFor = time.Minute
 
-// directory is the node's store directory, as the keepers' record sees it. Its methods may be called from any goroutine.
+// directory is the node's store directory, as the keepers' record sees it. Its methods may be called from any goroutine,
+// but only one action of the life cycle runs at a time.
 type directory struct {
 	node    *config.Config
 	store   engine.Store // without an address for a replica
 	log     *slog.Logger
 	started time.Time // zero after a live upgrade
 
-	writing    sync.Mutex // orders the changes of label, and is held while the disk is written
 	mu         sync.Mutex
-	label      engine.Label
-	had        engine.Label // as in witnessFile
+	label      storelife.Label
+	had        storelife.Label // as in witnessFile
 	complete   uint64
-	unchecked  bool
+	loss       string // as in lossFile
+	crashed    bool   // see storelife.Facts
+	inspection storelife.Inspection
 	rebuild    bool     // see keeperapi.StoreOffer
 	damaged    string   // the Label.Dir for which rebuild was last set
 	superseded []string // the files of a damaged replica, until its new copy is complete
@@ -46,6 +49,11 @@ const witnessFile = "inbox-label.v1.json"
 
 func (d *directory) witnessPath() string { return filepath.Join(d.node.StateDir, witnessFile) }
 
+// lossFile has keeperapi.StoreOffer.Loss, which must outlast the directory.
+const lossFile = "inbox-loss.v1"
+
+func (d *directory) lossPath() string { return filepath.Join(d.node.StateDir, lossFile) }
+
 func newDirID() string { return rand.Text()[:16] }
 
 // load reads the label. Data from an earlier release gets one, and an empty directory a temporary identity.
@@ -55,43 +63,41 @@ func (d *directory) load() error {
 		return err
 	}
 	if label.Dir == "" {
-		label = engine.Label{Dir: newDirID()}
+		label = storelife.Label{Dir: newDirID()}
 	}
 	if d.inUse() {
 		err = d.store.SetLabel(label)
 	}
 	if err != nil {
 		d.log.Warn("cannot label the store's directory, so the keepers know it only by the node's name: check the disk", "err", err)
-		label = engine.Label{}
+		label = storelife.Label{}
 	}
-	var had engine.Label
+	var had storelife.Label
 	text, _ := os.ReadFile(d.witnessPath())
-	_ = json.Unmarshal(text, &had) // without it, only the keepers notice a rollback
+	_ = json.Unmarshal(text, &had)       // without it, only the keepers notice a rollback
+	loss, _ := os.ReadFile(d.lossPath()) // there is none as a rule
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.label, d.had = label, had
+	d.loss = string(loss)
+	d.crashed = label.Uncounted != 0
 	return nil
 }
 
 func (d *directory) inUse() bool { return d.node.Fleet.Inbox > 0 && d.node.Fleet.NATS == "" }
 
-func (d *directory) currentLabel() engine.Label {
+func (d *directory) currentLabel() storelife.Label {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.label
-}
-
-func (d *directory) setLabel(l engine.Label) {
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.label = l
 }
 
 // offer describes the directory as it is now.
 func (d *directory) offer() keeperapi.StoreOffer {
 	f := &d.node.Fleet
 	d.mu.Lock()
-	o := keeperapi.StoreOffer{Dir: d.label.Dir, Writes: d.label.Writes, Complete: d.complete, Inbox: f.Inbox, External: f.NATS != "", Unchecked: d.unchecked, Rebuild: d.rebuild}
+	o := keeperapi.StoreOffer{Dir: d.label.Dir, Writes: d.label.Writes, Complete: d.complete, Inbox: f.Inbox, External: f.NATS != "",
+		Unchecked: d.inspection == storelife.Written, Rebuild: d.rebuild, Loss: d.loss}
 	if d.had.Dir == o.Dir {
 		o.Had = d.had.Writes
 	}
@@ -117,18 +123,35 @@ func (d *directory) offer() keeperapi.StoreOffer {
 	return o
 }
 
-// prepare makes the closed directory fit for a role. refill says that other replicas have the store's messages.
-func (d *directory) prepare(ctx context.Context, role storeplan.Role, refill bool) error {
-	d.writing.Lock()
-	defer d.writing.Unlock()
-	if role.Shrink {
-		d.log.Info("the other replicas were removed, so the store continues on this node alone")
-		return d.store.ContinueAlone(ctx)
-	}
-	label := engine.Label{Dir: role.Start}
+// addFacts fills in what the node knows about the directory.
+func (d *directory) addFacts(f *storelife.Facts) {
+	f.Offer = d.offer()
 	d.mu.Lock()
-	rebuilding := refill && d.damaged != "" && d.damaged == d.label.Dir
-	d.mu.Unlock()
+	defer d.mu.Unlock()
+	f.Label = d.label
+	f.Crashed = d.crashed
+	f.Inspection = d.inspection
+	f.Damaged = d.damaged != "" && d.damaged == d.label.Dir
+	f.Superseded = len(d.superseded) > 0
+}
+
+// shrink executes storelife.Shrink.
+func (d *directory) shrink(ctx context.Context) error {
+	d.log.Info("the other replicas were removed, so the store continues on this node alone")
+	return d.store.ContinueAlone(ctx)
+}
+
+// startEmpty executes storelife.StartEmpty.
+func (d *directory) startEmpty(ctx context.Context, role storeplan.Role, rebuilding bool) error {
+	if err := d.store.AwaitIdle(ctx); err != nil {
+		return err
+	}
+	if loss := d.offer().Loss; loss != "" { // the label is its only other evidence
+		if err := d.report(loss); err != nil {
+			return err
+		}
+	}
+	label := storelife.Label{Dir: role.Start}
 	kept, err := d.store.StartEmpty(label, role.Copies > 1 || role.Spare)
 	var superseded []string
 	for _, dir := range kept {
@@ -147,7 +170,11 @@ func (d *directory) prepare(ctx context.Context, role storeplan.Role, refill boo
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.label, d.unchecked, d.superseded = label, false, superseded
+	d.label = label
+	d.crashed = false
+	d.complete = 0
+	d.inspection = storelife.NotInspected
+	d.superseded = superseded
 	return nil
 }
 
@@ -170,61 +197,77 @@ func (d *directory) setRebuild(wanted bool) {
 }
 
 // beginGrowth is engine.Store.BeginGrowth.
-func (d *directory) beginGrowth() error {
-	d.writing.Lock()
-	defer d.writing.Unlock()
-	return d.store.BeginGrowth(d.currentLabel())
-}
+func (d *directory) beginGrowth() error { return d.store.BeginGrowth(d.currentLabel()) }
 
-// countWrites makes all earlier copies of the directory outdated. The disk has the new count before anyone else.
-func (d *directory) countWrites() error {
-	d.writing.Lock()
-	defer d.writing.Unlock()
-	label := d.currentLabel()
-	if label.Dir == "" {
-		return nil
-	}
-	label.Writes++
-	label.Unchecked = 0
+// count executes storelife.Count. The disk has the new count before anyone else.
+func (d *directory) count() error {
+	label := d.currentLabel().Counted(time.Now().UnixNano())
 	if err := d.store.SetLabel(label); err != nil {
 		return err
 	}
-	d.setLabel(label)
+	d.mu.Lock()
+	d.label = label
+	d.crashed = false
+	d.mu.Unlock()
 	text, _ := json.Marshal(label) // only numbers and strings
 	return durable.WriteFile(d.witnessPath(), text, 0o600)
 }
 
-// noteUnchecked sets engine.Label.Unchecked, unless it has an earlier time. countWrites clears it.
-func (d *directory) noteUnchecked(opened time.Time) {
-	d.writing.Lock()
-	defer d.writing.Unlock()
-	label := d.currentLabel()
-	if label.Dir == "" || label.Unchecked != 0 {
+// relabel executes storelife.Relabel. If the disk fails, which the engine reports, the label lasts until the process ends.
+func (d *directory) relabel(label storelife.Label) {
+	if label.Dir == "" || label == d.currentLabel() {
 		return
 	}
-	label.Unchecked = opened.UnixNano()
-	_ = d.store.SetLabel(label) // the engine reports a failing disk
-	d.setLabel(label)
-}
-
-// inspect finds out whether the closed store has stored anything since engine.Label.Unchecked; see
-// keeperapi.StoreOffer.Unchecked. An acknowledgement does not count, because its loss only repeats messages.
-func (d *directory) inspect() {
-	d.writing.Lock()
-	defer d.writing.Unlock()
-	label := d.currentLabel()
-	written, err := d.store.WrittenSince(time.Unix(0, label.Unchecked), d.log)
-	label.Unchecked = 0 // only in memory, so that it looks once at each start
+	_ = d.store.SetLabel(label)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.label = label
-	d.unchecked = err != nil || slices.ContainsFunc(written, func(stream string) bool { return stream != streams.Acks })
 }
 
-// setComplete sets keeperapi.StoreOffer.Complete, and deletes the damaged replica that this one has replaced.
+// noteOpened is the part of storelife.Open that comes before the first write.
+func (d *directory) noteOpened(copies int, checked bool) {
+	d.relabel(d.currentLabel().Opened(time.Now().UnixNano(), copies, checked))
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.inspection = storelife.NotInspected
+}
+
+// inspect executes storelife.Inspect. An acknowledgement does not count, because its loss only repeats messages.
+func (d *directory) inspect(ctx context.Context, since int64) error {
+	written, err := d.store.WrittenSince(ctx, time.Unix(0, since), d.log)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.inspection = storelife.Untouched
+	if err != nil || slices.ContainsFunc(written, func(stream string) bool { return stream != streams.Acks }) {
+		d.inspection = storelife.Written
+	}
+	return nil
+}
+
+// report executes storelife.Report. The keepers get the loss even if the disk fails.
+func (d *directory) report(loss string) error {
+	d.mu.Lock()
+	d.loss = loss
+	d.mu.Unlock()
+	if loss == "" {
+		return os.RemoveAll(d.lossPath())
+	}
+	return durable.WriteFile(d.lossPath(), []byte(loss), 0o600)
+}
+
+// setComplete sets keeperapi.StoreOffer.Complete.
 func (d *directory) setComplete(revision uint64) {
 	d.mu.Lock()
+	defer d.mu.Unlock()
 	d.complete = revision
+}
+
+// deleteSuperseded executes storelife.DeleteDamaged.
+func (d *directory) deleteSuperseded() {
+	d.mu.Lock()
 	superseded := d.superseded
 	d.superseded = nil
 	d.mu.Unlock()

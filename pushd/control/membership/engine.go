@@ -12,6 +12,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pulse"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/storelife"
 	"github.com/pushfleet/pushfleet/pushd/cluster/address"
 	"github.com/pushfleet/pushfleet/pushd/cluster/follow"
 	"github.com/pushfleet/pushfleet/pushd/engine"
@@ -60,7 +61,7 @@ func (m *Member) buildEngine() error {
 		m.c.Log.Warn("--inbox-sync has no effect on an external NATS: a power failure loses acknowledged messages unless that server has sync_interval: always")
 	}
 	if m.c.Node.StandsAlone() {
-		m.setRole(m.wantedRole(&keeperapi.Peers{}, keeperapi.StoreOffer{}))
+		m.setRole(storelife.RoleOf(&storelife.Facts{Offer: m.dir.offer()}))
 		return nil
 	}
 	m.peers = follow.NewPeers(filepath.Join(m.c.Node.StateDir, "fleet.json"), me, m.c.Fleet.View, m.c.Log)
@@ -86,7 +87,8 @@ func (m *Member) describeFromDisk(owns bool) (err error) {
 	}
 	others, _ := m.peers.Others()
 	o := m.dir.offer()
-	if role := m.wantedRole(others, o); role.Start == "" && !role.Shrink {
+	facts := &storelife.Facts{Node: m.c.Node.NodeName, Shard: m.c.Node.Fleet.Shard, Peers: others, Offer: o} // not Current, so no role creates a store
+	if role := storelife.RoleOf(facts); storelife.IsReady(role) {
 		m.setRole(role)
 	}
 	m.peers.Describe(func(me *keeperapi.Peer) { m.describe(me, o) })
@@ -129,31 +131,21 @@ func (m *Member) Close() {
 
 // runEngine adjusts the engine to the list of peers until ctx is done.
 func (m *Member) runEngine(ctx context.Context) {
-	defer func() {
-		m.closeEngine()
-		if m.preparing != nil {
-			<-m.preparing
-			m.preparing = nil
-		}
-	}()
+	defer m.endLifeCycle()
 	m.awaitVerdict(ctx)
-	begin, failed := time.Now(), error(nil)
-	for retryAt := begin; ctx.Err() == nil; {
+	m.life.began = time.Now()
+	for ctx.Err() == nil {
 		others, changed := &keeperapi.Peers{}, (<-chan struct{})(nil)
 		if m.peers != nil {
 			others, changed = m.peers.Others()
 			m.c.Fleet.SetApart(m.Apart(others))
 		}
-		m.grow(others)
 		problem := m.exclusion(others.List)
-		if problem != nil {
-			m.closeEngine()
-		} else if failed == nil || time.Now().After(retryAt) {
-			failed = errors.Join(m.takeRole(ctx, others), m.adjustPorts(others, time.Since(begin) >= secretMax))
-			retryAt = time.Now().Add(engineRetry)
+		facts, failed := m.runLifeCycle(ctx, others, problem != nil)
+		if ctx.Err() != nil {
+			return
 		}
 		m.endReopening(ctx)
-		m.reportDivergence(others)
 		if problem == nil && failed != nil {
 			problem = notReady(pushdapi.ProblemCannotJoin, "cannot start NATS for fleet links and stored messages: %s; check --fleet and the state directory", failed)
 			problem.NotReady = len(others.List) > 0 && m.Engine() == nil
@@ -165,62 +157,53 @@ func (m *Member) runEngine(ctx context.Context) {
 			e.HoldStore(m.with.copies > 0 && !m.isHolder(others) || slices.ContainsFunc(holders, func(p keeperapi.Peer) bool { return p.Brings }))
 			e.SetPeers(m.reachable(holders))
 		}
-		problem = cmp.Or(problem, m.unjoined(others), m.isolation(others.List), m.secondStore(others), m.growth.problem)
+		problem = cmp.Or(problem, m.unjoined(others), m.isolation(others.List), m.storeProblem(facts))
 		if old := m.problem.Swap(problem); problem != nil && (old == nil || old.Code != problem.Code) {
 			m.c.Log.Error(problem.Message, "problem", problem.Code)
 		}
 		select {
 		case <-ctx.Done():
 		case <-changed:
-			retryAt = begin
+			m.life.retryNow()
 		case <-m.woken:
 		case <-pulse.After(engineCheck):
 		}
 	}
 }
 
-// adjustPorts repeats adjustEngine while other nodes of the machine take its ports.
-func (m *Member) adjustPorts(others *keeperapi.Peers, waited bool) (err error) {
+// isLinked reports whether the engine is to listen for other nodes.
+func (m *Member) isLinked(others *keeperapi.Peers) bool {
+	return others.Secret != "" && m.c.Node.Fleet.NATS == ""
+}
+
+// place chooses the node's addresses for its role, and closes an engine whose links no longer fit.
+func (m *Member) place(others *keeperapi.Peers) error {
+	linked := m.isLinked(others)
+	if m.Engine() != nil && m.with.linked != linked {
+		m.closeToReopen()
+	}
+	if !linked || m.Engine() != nil && !address.IsLoopback(m.host) && m.wantsReplicaAddress() == (m.held != nil) {
+		return nil
+	}
+	return m.placeEngine(others.List)
+}
+
+// openAs replaces the engine by one that serves a number of copies. It tries again while other nodes of the machine
+// take its ports.
+func (m *Member) openAs(ctx context.Context, copies int, others *keeperapi.Peers) (err error) {
+	if m.Engine() != nil {
+		m.closeToReopen()
+	}
 	for range portRaces {
-		err = m.adjustEngine(others, waited)
+		err = m.place(others)
+		if err == nil {
+			err = m.openEngine(ctx, wanted{m.isLinked(others), copies}, others)
+		}
 		if !errors.Is(err, engine.ErrPortTaken) {
 			break
 		}
 	}
 	return err
-}
-
-// adjustEngine opens the engine if the node needs one. waited says that the keepers have not responded in time;
-// the store then opens without other nodes.
-func (m *Member) adjustEngine(others *keeperapi.Peers, waited bool) error {
-	f := &m.c.Node.Fleet
-	linked := others.Secret != "" && f.NATS == ""
-	if m.open.Load() != nil && m.with == (wanted{linked, m.role.Copies}) && !address.IsLoopback(m.host) && m.wantsReplicaAddress() == (m.held != nil) {
-		return nil
-	}
-	if linked {
-		if err := m.placeEngine(others.List); err != nil {
-			return err
-		}
-	}
-	want := wanted{linked, m.role.Copies}
-	if m.open.Load() != nil && m.with == want { // a replica stays open while the others are away
-		return nil
-	}
-	if want.copies > 1 && (m.held == nil || !m.replicaStore().CanStartReplica(m.holders(others))) {
-		want.copies = 0
-	}
-	if m.open.Load() != nil {
-		if m.with == want {
-			return nil
-		}
-		m.closeToReopen()
-	}
-	use := want.copies > 0 || f.Inbox > 0 && f.NATS != "" || len(others.List) > 0
-	if known := others.Secret != "" || m.peers == nil || waited; !use || !known {
-		return nil
-	}
-	return m.openEngine(want, others)
 }
 
 // applySecrets passes a rotation of the fleet's secret to the engine, and confirms it to the keepers.
@@ -261,7 +244,7 @@ func (m *Member) placeEngine(others []keeperapi.Peer) error {
 	return m.placeCopies(others)
 }
 
-func (m *Member) openEngine(want wanted, others *keeperapi.Peers) error {
+func (m *Member) openEngine(ctx context.Context, want wanted, others *keeperapi.Peers) error {
 	f := &m.c.Node.Fleet
 	if m.with.copies > 1 && want.copies <= 1 && want.linked { // the closed replica has given up its port
 		m.releaseCopies()
@@ -302,7 +285,10 @@ func (m *Member) openEngine(want wanted, others *keeperapi.Peers) error {
 			return err
 		}
 	}
-	e, err := engine.Open(cfg)
+	if want.copies > 0 && m.peers != nil {
+		cfg.Store.Opening = func() { m.dir.noteOpened(want.copies, others.Current) }
+	}
+	e, err := engine.OpenContext(ctx, cfg)
 	if err != nil {
 		if want.copies > 1 && errors.Is(err, engine.ErrPortTaken) { // possibly the replica's port, after it was released
 			m.releaseCopies()
@@ -313,9 +299,6 @@ func (m *Member) openEngine(want wanted, others *keeperapi.Peers) error {
 		e.SetFleet(cmp.Or(others.Origin, others.Secret))
 	}
 	m.with = want
-	if want.copies == 1 && m.peers != nil && !others.Current {
-		m.dir.noteUnchecked(e.Opened())
-	}
 	m.open.Store(e)
 	for _, use := range m.users {
 		m.ends = append(m.ends, use(e))
@@ -399,6 +382,8 @@ func (m *Member) closeEngine() {
 		return
 	}
 	m.endUsers()
+	m.noteStored()
+	delete(m.life.delays, storelife.Count) // the last messages are counted at once
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
 	if err := e.Close(ctx); err != nil {

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/storelife"
 	"github.com/pushfleet/pushfleet/internal/storeplan"
 	"github.com/pushfleet/pushfleet/pushd/cluster/address"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
@@ -48,14 +49,13 @@ type Member struct {
 
 	// These belong to the goroutine of runEngine.
 	role        storeplan.Role
-	preparing   chan error           // has the result of directory.prepare; nil unless that runs
+	life        lifeCycle
 	held        *address.Reservation // the replica's address, or nil; it listens until the replica opens
 	host        string               // that is advertised
 	advertised  string               // the engine's address
 	with        wanted               // the settings of the open engine
 	reopening   bool                 // see closeToReopen
 	damageCount uint64               // of the last closed engine
-	growth      growth
 	ends        []func(context.Context)
 }
 
@@ -66,6 +66,7 @@ type User func(*engine.Engine) (end func(context.Context))
 // New checks the store's directory and reads the last known peers. It opens nothing.
 func New(c Config) (*Member, error) {
 	m := &Member{c: c, woken: make(chan struct{}, 1)}
+	m.life = lifeCycle{delays: map[storelife.Action]delay{}, result: make(chan error, 1), accepted: map[string]bool{}}
 	if err := m.buildEngine(); err != nil {
 		return nil, err
 	}

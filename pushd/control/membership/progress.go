@@ -5,9 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pulse"
-	"github.com/pushfleet/pushfleet/internal/storeplan"
 	"github.com/pushfleet/pushfleet/pushd/engine"
 )
 
@@ -32,7 +30,6 @@ func (m *Member) reportProgress(e *engine.Engine) (end func(context.Context)) {
 	}
 	ctx, cancel := context.WithCancel(context.Background())
 	var reporting sync.WaitGroup
-	reporting.Go(func() { m.reportWrites(ctx) })
 	reporting.Go(func() { m.reportComplete(ctx, e) })
 	if m.with.copies > 1 {
 		reporting.Go(func() { m.reportDamage(ctx, e) })
@@ -40,41 +37,6 @@ func (m *Member) reportProgress(e *engine.Engine) (end func(context.Context)) {
 	return func(context.Context) {
 		cancel()
 		reporting.Wait()
-	}
-}
-
-// reportDivergence tells the keepers if the directory has stored anything, and has then turned out to be an outdated copy.
-func (m *Member) reportDivergence(others *keeperapi.Peers) {
-	open := m.Engine() != nil && m.with.copies > 0 // other nodes can write until it is closed
-	if open || m.preparing != nil || m.dir.currentLabel().Unchecked == 0 {
-		return
-	}
-	store := others.Record.Of(m.c.Node.Fleet.Shard)
-	r, recorded := store.On(m.c.Node.NodeName)
-	if recorded && store.Copies == 1 && storeplan.StateOf(r, m.dir.offer()) == storeplan.Outdated {
-		m.dir.inspect()
-		m.announce()
-	}
-}
-
-// reportWrites counts the seconds in which messages were stored, also the last before the store closes. It waits
-// until the keepers have seen the directory, because an outdated copy could otherwise catch up with the record.
-func (m *Member) reportWrites(ctx context.Context) {
-	for counted := uint64(0); ctx.Err() == nil; {
-		select {
-		case <-ctx.Done():
-		case <-pulse.After(engineCheck):
-		}
-		others, _ := m.peers.Others()
-		position := m.messages.OwnPosition()
-		if position == counted || !others.Current || m.wantedRole(others, m.dir.offer()).Copies == 0 {
-			continue
-		}
-		if m.dir.countWrites() == nil { // the engine reports a failing disk
-			counted = position
-			writes := m.dir.currentLabel().Writes
-			m.follower.Announce(func(me *keeperapi.Peer) { me.Store.Writes = writes })
-		}
 	}
 }
 

@@ -384,25 +384,14 @@ func (r *restore) writeFollows(ctx context.Context, rec *storebackup.Record, cur
 	var saved streams.FollowsRecord
 	_ = json.Unmarshal(rec.Data, &saved) // a record of another form has no groups
 	merged := streams.FollowsRecord{Groups: append([]string{}, current.Groups...), Since: maps.Clone(current.Since)}
+	restored := storeloss.Restore{Start: r.start, End: r.end(), Origins: r.fromFile}
 	for _, g := range saved.Groups {
 		if len(merged.Groups) < store.FollowsMax && !slices.Contains(current.Groups, g) {
-			merged.Add(g, r.followStart(saved.Since[g]))
+			merged.Add(g, restored.FollowStart(saved.Since[g]))
 		}
 	}
 	data, _ := json.Marshal(merged)
 	return r.out.publish(ctx, &nats.Msg{Subject: streams.FollowsSubject(rec.Name), Data: data}, 0)
-}
-
-// followStart returns the start of a follow of the backup. Readers translate a position from before the restore, but
-// a backup of a younger store has positions that this store has yet to use.
-func (r *restore) followStart(since uint64) uint64 {
-	switch earlier := countUpTo(r.fromFile, since); {
-	case since < r.start:
-		return since
-	case earlier < uint64(len(r.fromFile)):
-		return r.start + earlier
-	}
-	return r.end()
 }
 
 func (r *restore) writeJob(ctx context.Context, key string, saved []byte) error {
