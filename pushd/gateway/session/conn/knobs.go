@@ -68,7 +68,7 @@ func NewKnobs(r *knob.Registry, fdMax int64) Knobs {
 		BuffersMax: r.Bytes(knob.Spec{Name: "conns.buffer_bytes_max", Risk: knob.Medium,
 			Help: `Limit on the memory that holds partly received requests, partly received messages and queued control frames. A connection that needs memory beyond this limit is closed with the reason "memory".`}, 256<<20, 1<<20, 8<<30),
 		BroadcastRate: r.Int(knob.Spec{Name: "broadcast.rate_max", Unit: "messages/s", Risk: knob.Medium,
-			Help: "Maximum number of deliveries per second for broadcasts and group messages on this node. A value of 0 means no limit."}, 0, 0, 100_000_000),
+			Help: "Maximum number of deliveries per second for broadcasts and group messages on this node. Each loop gets an equal share, and can use two tenths of a second of it at once. A value of 0 means no limit."}, 0, 0, 100_000_000),
 		BroadcastSlice: r.Int(knob.Spec{Name: "broadcast.slice", Unit: "connections", Risk: knob.Low,
 			Help: "Number of connections to which an event loop sends a broadcast in one batch. Between batches, the loop checks for other work."}, 64, 1, 4096),
 		SampleRTT: r.Bool(knob.Spec{Name: "stats.rtt_sample", Risk: knob.Low,

@@ -134,6 +134,10 @@ func (d *Delivery) Step() {
 	// With as many loops as processors nothing else would run meanwhile.
 	runtime.Gosched()
 	slice := int(d.node.Knobs.BroadcastSlice.Get())
+	share := float64(rate) / float64(max(1, d.loop.Loops))
+	if rate > 0 { // or a group that fits into one slice would get all waiting messages at once
+		slice = min(slice, max(1, int(share*d.loop.TickEvery().Seconds())/len(d.fanOuts)))
+	}
 	clear(d.underWay)
 	served := 0
 	left := d.fanOuts[:0]
@@ -163,7 +167,6 @@ func (d *Delivery) Step() {
 	}
 	d.fanOuts = left
 	if rate > 0 {
-		share := float64(rate) / float64(max(1, d.loop.Loops))
 		// An idle loop looks again at the next tick: what is due until then adds up.
 		d.paid = max(d.paid, d.loop.Now()-int64(d.loop.TickEvery())) + int64(float64(served)/share*1e9)
 	}

@@ -167,8 +167,8 @@ func TestBroadcastToNobodyIsReleased(t *testing.T) {
 
 // The pace is an upper bound; what goes to one user goes on meanwhile.
 func TestBroadcastPace(t *testing.T) {
-	const n, rate, slice = 40, 100, 2
-	r := sessiontest.New(t, "broadcast.rate_max", fmt.Sprint(rate), "broadcast.slice", fmt.Sprint(slice))
+	const n, rate = 40, 100 // all fit into one slice
+	r := sessiontest.New(t, "broadcast.rate_max", fmt.Sprint(rate))
 	one := r.WS("user=one")
 	for range n {
 		r.WS("user=many")
@@ -184,7 +184,7 @@ func TestBroadcastPace(t *testing.T) {
 		}
 		r.Do(func() {
 			served := float64(r.Conns.Totals.Offered) - float64(i)
-			if most := rate/10 + rate*float64(r.Loop.Now()-from)/1e9 + slice; served > most {
+			if most := 2*rate/10 + rate*float64(r.Loop.Now()-from)/1e9; served > most {
 				t.Fatalf("%.0f served, at most %.1f may be by now", served, most)
 			}
 			done = !r.Delivery.Active()
@@ -224,12 +224,17 @@ func TestBusyGroupSharesWrites(t *testing.T) {
 
 // A broadcast that is held back by its pace goes on when the knob lets it.
 func TestBroadcastPaceIsTurnedUp(t *testing.T) {
-	r := sessiontest.New(t, "broadcast.rate_max", "1", "broadcast.slice", "12")
+	r := sessiontest.New(t, "broadcast.rate_max", "1")
 	var clients []*sessiontest.Client
 	for range 24 {
 		clients = append(clients, r.WS("user=many"))
 	}
-	r.SendGroup(sessiontest.Everyone, "1", 0)
+	r.Do(func() {
+		for range 12 { // each reaches one client at once
+			r.Table.Item(&reactor.Item{Kind: reactor.KindAll, Msg: r.Message("1", slab.Meta{})})
+		}
+		r.Table.Turn()
+	})
 	r.Eventually("held back", func() bool {
 		return r.Conns.Totals.Offered == 12 && r.Delivery.Active() && !r.Delivery.Busy()
 	})
