@@ -1,14 +1,18 @@
-// Package client receives messages from a pushfleet gateway. A Client stays connected: it reconnects,
-// renews its token and goes on behind the last message. Back ends send with the package
-// client/publish.
+// Package client receives messages from a pushfleet gateway. Back ends send them with
+// [github.com/pushfleet/pushfleet/client/publish].
 //
-//	c := client.New("http://127.0.0.1:7400/connect?user=alice", client.Options{
-//		OnMessage: func(ctx context.Context, m client.Message) error {
-//			fmt.Printf("%s\n", m.Data)
-//			return nil
-//		},
-//	})
-//	err := c.Run(ctx)
+// A [Client] stays connected while [Client.Run] runs. It reconnects, renews its token, and resumes after the last
+// message that it has handled. By default, its handlers run one at a time.
+//
+// # Guarantees
+//
+//   - The messages to one user or group arrive in order.
+//   - If messages may be missing, as after a long absence, the client calls Options.OnGap. Reload your state there.
+//   - A stored message is acknowledged only after its handler has returned nil. Until then, each new connection
+//     receives it again.
+//   - A message can arrive twice after a failure, so handlers should be idempotent.
+//
+// The manual lists the limits of these guarantees, in docs/concepts/delivery.md.
 package client
 
 import (

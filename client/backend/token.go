@@ -1,5 +1,12 @@
-// Package backend has helpers for an application's back end: it signs client tokens, verifies webhooks
-// and calls the server API. To send many messages, or to send with retries, use client/publish.
+// Package backend has the helpers that an application's back end needs besides publishing.
+//
+//   - [SignToken] and [SignSubscriptionToken] create the tokens with which clients log in and subscribe. They need no
+//     connection to a node.
+//   - [VerifyWebhook] checks that a request comes from a node and is at most five minutes old, and returns its events.
+//     A node can repeat a request, so ignore one whose [Webhook] has an ID that you have handled.
+//   - [API] calls the server API of one node, for example to find, kick or ban a user. It does not retry.
+//
+// To send messages with retries, use [github.com/pushfleet/pushfleet/client/publish].
 package backend
 
 import (

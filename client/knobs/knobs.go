@@ -1,15 +1,14 @@
-// Package knobs has any program obey the keepers of a fleet: its settings are a struct, pushctl turns them
-// while it runs, and they go back by themselves when a guard breaks or their time is over, also with all
-// keepers dead. examples/settings shows it at work.
+// Package knobs lets your own program get its runtime settings from the keepers of a pushfleet gateway. Operators
+// then change them with pushctl knob, with rollouts, guards and a history.
 //
-//	var s struct {
-//		Timeout *knobs.Duration `knob:"shop.timeout" default:"1s" min:"10ms" max:"1m" help:"Wait for the shop."`
-//		Cache   *knobs.Int      `knob:"shop.cache_max" unit:"bytes" default:"64MiB" min:"1MiB" max:"4GiB"`
-//		Policy  *knobs.Enum     `knob:"shop.policy" default:"wait" values:"wait,refuse" risk:"medium"`
-//	}
-//	k, err := knobs.Bind(&s, knobs.Options{Keepers: []string{"127.0.0.1:7410"}, ID: "shop-1"})
-//	go k.Run(ctx)
-//	wait := s.Timeout.Get()
+// Declare each setting as a field with tags, call [Bind], and run [Knobs.Run] in a goroutine. The tags are knob (the
+// name), default, min, max, unit, values (of an [Enum]), risk and help.
+//
+// # Guarantees
+//
+//   - Get is one atomic load. It never waits for the keepers, and never returns a value outside the declared range.
+//   - While no keeper is reachable, the current values stay. With Options.Dir, they also survive a restart.
+//   - The program itself undoes a change when its guard fails or its time has passed, even without the keepers.
 package knobs
 
 import (

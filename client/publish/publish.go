@@ -1,8 +1,17 @@
-// Package publish sends messages through the nodes of a pushfleet gateway, each once, whatever happens
-// to the line.
+// Package publish sends messages to the users and groups of a pushfleet gateway.
 //
-//	p := publish.New([]string{"http://127.0.0.1:7401"}, publish.Options{})
-//	result, err := p.Send(ctx, publish.Message{User: "alice", Data: map[string]int{"total": 12}})
+// A [Publisher] sends its messages in order, and combines waiting messages into one request. [Publisher.Send] waits for
+// the result of one message. For many messages, call [Publisher.Queue] for each, and [Publisher.Flush] at the end.
+//
+// # Guarantees
+//
+//   - After a network error or an overload, the publisher tries again for up to 45 s, through the next node if it
+//     knows several. It then returns an [Error]. The message may have been delivered even so.
+//   - Each message has an ID, by which the nodes drop a retry that they have had in the last minute. A node's crash can
+//     still cause a duplicate.
+//   - A [Result] counts the connections that have accepted the message. It does not show that a client has handled it.
+//   - A user who is offline gets the message later only if its Class is "stored", or if a client resumes soon.
+//   - Queued messages are held in memory, and are lost if your program exits before Flush returns.
 package publish
 
 import (

@@ -1,4 +1,4 @@
-// For back ends: sends messages to nodes, each once, whatever happens to the line.
+// For back ends: sends messages in order, and retries them with the same ID after a network error or an overload.
 import { failure, refusal } from "./errors.js";
 import { eachLine } from "./lines.js";
 
