@@ -41,7 +41,7 @@ func extremes(t *testing.T) (all []setting) {
 		ends := []string{k.Min, k.Max}
 		if k.Type == "bool" {
 			ends = []string{"off", "on"}
-		} else if len(k.Values) > 0 {
+		} else if k.Type == "enum" {
 			ends = k.Values
 		}
 		for _, value := range ends {
