@@ -16,6 +16,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pki"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testacme"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 )
@@ -246,8 +247,10 @@ func TestExternalAccountBinding(t *testing.T) {
 		t.Fatalf("without a binding: %v, and %d items", err, len(f.items))
 	}
 	issuer.EABKeyID, issuer.EABKey = testacme.KeyID, strings.Repeat("A", 43)
-	f.add(testacme.Domain, issuer)
-	f.after(0, "the CA says")
+	err = f.edit(keeperapi.DomainsRequest{Add: []string{testacme.Domain}, Issuer: issuer})
+	if err == nil || !strings.Contains(err.Error(), "the CA says") || len(f.items) > 0 {
+		t.Fatalf("with a wrong key: %v, and %d items", err, len(f.items))
+	}
 	issuer.EABKey = testacme.Key + "="
 	f.add(testacme.Domain, issuer)
 	f.after(0, "")
@@ -259,5 +262,21 @@ func TestExternalAccountBinding(t *testing.T) {
 	lines, _ := configitem.Describe(configitem.ACME, f.item(configitem.ACME))
 	if text := strings.Join(configitem.Texts(lines), "\n"); strings.Contains(text, testacme.Key) || !strings.Contains(text, testacme.KeyID) {
 		t.Errorf("the item is shown as %s", text)
+	}
+}
+
+// TestWrongCAForAKnownServer gives another CA file for a server whose directory acmez has cached.
+func TestWrongCAForAKnownServer(t *testing.T) {
+	f := newFleet(t)
+	issuer := issuerOf(testacme.Start(t, "127.0.0.1", f.listen()))
+	f.add(testacme.Domain, issuer)
+	f.after(0, "")
+	other, err := pki.NewCA("other", time.Now())
+	if err != nil {
+		t.Fatal(err)
+	}
+	issuer.CA = other.Cert
+	if err := f.edit(keeperapi.DomainsRequest{Add: []string{testacme.Domain}, Issuer: issuer}); err == nil || !strings.Contains(err.Error(), "trust its certificate") {
+		t.Errorf("the wrong CA file gives %v", err)
 	}
 }

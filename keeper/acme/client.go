@@ -11,9 +11,11 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/base64"
+	"encoding/json"
 	"encoding/pem"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/http"
 	"os"
@@ -36,6 +38,8 @@ const (
 	heldMax = 8 * 24 * time.Hour
 	// reasonMax limits the bytes of an error, which can quote a whole page from a proxy.
 	reasonMax = 600
+	// directoryMax limits the bytes of an ACME directory.
+	directoryMax = 1 << 20
 )
 
 // client is the authority that uses acmez.
@@ -107,14 +111,42 @@ func (s *session) explain(err error) error {
 func (c *client) check(ctx context.Context, issuer keeperapi.Issuer) error {
 	s := newSession(issuer)
 	defer s.close()
-	directory, err := s.GetDirectory(ctx)
+	directory, err := s.fetchDirectory(ctx)
 	if err != nil {
 		return s.explain(err)
 	}
 	if directory.Meta != nil && directory.Meta.ExternalAccountRequired && issuer.EABKey == "" {
 		return errors.New("it requires external account binding: add --acme-eab-key-id and --acme-eab-key")
 	}
+	if issuer.EABKey == "" {
+		return nil
+	}
+	key, err := c.accountKey(issuer)
+	if err == nil {
+		_, err = s.register(ctx, issuer, key) // nothing else tests the binding
+	}
+	if err != nil {
+		return s.explain(err)
+	}
 	return nil
+}
+
+// fetchDirectory always contacts the server. GetDirectory does not, because acmez shares a cache between all clients.
+func (s *session) fetchDirectory(ctx context.Context) (directory acme.Directory, err error) {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, s.Directory, nil)
+	if err != nil {
+		return directory, err
+	}
+	request.Header.Set("User-Agent", s.UserAgent)
+	response, err := s.HTTPClient.Do(request)
+	if err != nil {
+		return directory, err
+	}
+	defer response.Body.Close()
+	if json.NewDecoder(io.LimitReader(response.Body, directoryMax)).Decode(&directory) != nil || directory.NewOrder == "" {
+		return directory, fmt.Errorf("its response (%s) is not an ACME directory", response.Status)
+	}
+	return directory, nil
 }
 
 func (c *client) obtain(ctx context.Context, d configitem.Domain, replaces *x509.Certificate, present func(tls.Certificate) error) (*tls.Certificate, error) {

@@ -65,10 +65,12 @@ func (m *Manager) checkIssuers(ctx context.Context, r *keeperapi.DomainsRequest)
 	}
 	ctx, cancel := context.WithTimeout(ctx, checkMax)
 	defer cancel()
+	checked := map[keeperapi.Issuer]bool{}
 	for _, d := range after {
-		if slices.Contains(before, d) {
+		if slices.Contains(before, d) || checked[d.Issuer] {
 			continue
 		}
+		checked[d.Issuer] = true
 		if err := m.ca.check(ctx, d.Issuer); err != nil {
 			return refuse(keeperapi.CodeMalformed, "cannot use the ACME server %s, so nothing was changed: %s", redact.URL(d.Directory), err)
 		}
