@@ -70,7 +70,7 @@ func TestConfigurationOutlivesAnUpgradeAndNothingAPurge(t *testing.T) {
 systemctl enable pushd@2
 sed -i 's/^#node_name = .*/node_name = "mine"/' /etc/pushd/pushd.toml`)
 	before := m.show("pushd", "MainPID")
-	m.says("echo RESTART_ON_UPGRADE=never >/etc/default/pushfleet; dpkg -i /mnt/new.deb </dev/null", "systemctl restart pushd.service")
+	m.says("echo RESTART_ON_UPGRADE=never >/etc/default/pushfleet; dpkg -i /mnt/new.deb </dev/null", "systemctl reload pushd.service")
 	m.says("dpkg-query -W pushfleet", "9.9.9")
 	if after := m.show("pushd", "MainPID"); after != before {
 		t.Errorf("process %s before the upgrade, %s after, and the administrator wants none of that", before, after)
