@@ -58,6 +58,15 @@ func run(args []string) int {
 	if err := host.CheckReplaced(context.Background()); err != nil {
 		replaced(err)
 	}
+	switch err := standBy(host, notify, log); {
+	case errors.Is(err, context.Canceled):
+		return settings.ExitFine
+	case errors.Is(err, identity.ErrRemoved):
+		replaced(err)
+	case err != nil:
+		fmt.Fprintln(os.Stderr, "keeper:", err)
+		return settings.ExitFailed
+	}
 	go host.WatchReplaced(context.Background(), keeperapi.PartKeeper, replaced) // ends with the process
 	m, err := open(&cfg, log)
 	if err != nil {

@@ -9,6 +9,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -32,6 +33,7 @@ const (
 	SurvivorFile   = "survivor"          // the address of the only keeper to use, until pushctl recover has finished
 	ReturnedFile   = "returned"          // of a keeper that has stopped a lost host, until pushctl recover has reported it
 	PassphraseFile = "backup-passphrase" // of a keeper, which gives it to joining hosts with a keeper
+	StandbyFile    = "standby"           // of a spare host's keeper, until the host has the keeper's role
 	stateFile      = "identity.json"
 )
 
@@ -97,11 +99,16 @@ func (d Dir) Install(b *keeperapi.Bundle) error {
 	if err := pki.CheckTime(b.Cert, time.Now()); err != nil {
 		return fmt.Errorf("the new certificate %w, so it was not installed: correct the clock of this host or of the keepers", err)
 	}
+	return d.write(b, [2]string{CertFile, b.Cert})
+}
+
+// write stores a bundle's CA, further files as pairs of name and content, and then the state.
+func (d Dir) write(b *keeperapi.Bundle, files ...[2]string) error {
 	if _, err := pki.Parse(b.Roots); err != nil || len(b.Keepers) == 0 {
 		return errors.Join(errors.New("the keepers' response has no CA certificate or no addresses"), err)
 	}
 	state, _ := json.Marshal(State{format, b.Revision, b.Keepers}) // texts and numbers always encode
-	for _, f := range [][2]string{{CAFile, b.Roots}, {CertFile, b.Cert}, {stateFile, string(state) + "\n"}} {
+	for _, f := range slices.Concat([][2]string{{CAFile, b.Roots}}, files, [][2]string{{stateFile, string(state) + "\n"}}) {
 		if err := durable.WriteFile(d.Path(f[0]), []byte(f[1]), 0o600); err != nil {
 			return err
 		}

@@ -1,8 +1,8 @@
 package keeperapi
 
-import ()
-
-import "github.com/pushfleet/pushfleet/internal/tlsfile"
+import (
+	"github.com/pushfleet/pushfleet/internal/tlsfile"
+)
 
 // TxnRequest is the body of POST /v1/txn.
 type TxnRequest struct {
@@ -277,6 +277,11 @@ type Status struct {
 	HostProblems
 
 	UnknownVariables []string `json:"unknown_variables,omitempty" added:"6"` // begin with KEEPER_, but are not settings; at most 32
+
+	// Hosts counts the hosts of a fleet from pushctl init, without shadows. Only the leader knows Spares, which are the
+	// hosts that could take over a keeper now.
+	Hosts  int      `json:"hosts,omitempty" added:"6"`
+	Spares []string `json:"spare_hosts,omitempty" added:"6"`
 }
 
 // DiskLow is the room in bytes below which a keeper may soon take no change: a

@@ -125,6 +125,9 @@ const (
 	PartKeeper = "keeper"
 )
 
+// PartStandby is the keeper of a spare host. It gets a certificate only once the host has the keeper's role.
+const PartStandby = "standby"
+
 // Bundle is what a program needs to take part in its fleet.
 type Bundle struct {
 	Revision uint64   `json:"revision"`       // counts the changes of Roots, of Keepers and of the signing CA
@@ -134,6 +137,9 @@ type Bundle struct {
 	Stale    bool     `json:"stale,omitempty"` // from a keeper without a leader, which may be behind
 	// Tokens are the operators' tokens, without their secrets. Only a shadow gets them this way, because it has no session.
 	Tokens []Token `json:"tokens,omitempty"`
+	// AskAfterMS is when a PartStandby asks again. BackupPassphrase comes with its certificate; see Enrolled.
+	AskAfterMS       int64  `json:"ask_after_ms,omitempty" added:"6"`
+	BackupPassphrase string `json:"backup_passphrase,omitempty" added:"6"`
 }
 
 // RenewRequest asks for a Bundle, and confirms the installed one.
@@ -179,7 +185,22 @@ type Removal struct {
 	// Parts names what the machine runs, and Effects has a sentence for each consequence. A repeated removal has neither.
 	Parts   []string `json:"parts,omitempty" added:"5"`
 	Effects []string `json:"effects,omitempty" added:"5"`
+	// Successor is the spare host that takes over the keeper.
+	Successor string `json:"successor,omitempty" added:"6"`
 }
+
+// HandOverRequest asks the spare hosts to take over the roles of a host that is about to be removed.
+type HandOverRequest struct {
+	Why string `json:"why,omitempty"`
+}
+
+// HandOver is the response to a HandOverRequest.
+type HandOver struct {
+	Pending []string `json:"pending"` // the steps that have not finished
+}
+
+// LoadReplicaStalled is 1 in the Beat.Load of a node whose replica cannot write or is not in sync.
+const LoadReplicaStalled = "replica_stalled"
 
 // The phases of a rotation, in order.
 const (
@@ -284,5 +305,11 @@ func (c *Client) Rotate(ctx context.Context, r RotateRequest) error {
 func (c *Client) RemoveNode(ctx context.Context, id string, r RemoveRequest) (out *Removal, err error) {
 	err = c.call(ctx, request{method: http.MethodPost, path: "/v1/nodes/" + url.PathEscape(id) + "/remove", in: r, out: &out,
 		key: rand.Text(), alone: true, wait: 10 * time.Second})
+	return out, err
+}
+
+// HandOver records the next step that moves a host's roles to spare hosts. Repeat it until nothing is pending.
+func (c *Client) HandOver(ctx context.Context, id string, r HandOverRequest) (out *HandOver, err error) {
+	err = c.change(ctx, http.MethodPost, "/v1/nodes/"+url.PathEscape(id)+"/handover", r, &out, 0)
 	return out, err
 }

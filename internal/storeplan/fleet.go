@@ -31,6 +31,10 @@ type Fleet struct {
 type Node struct {
 	Name, Shard string
 	Silent      bool // it has lost its session, so its offer may no longer be true
+	Stalled     bool // its replica cannot write, or is not in sync
+	// Reserve is set for a joined host of the main shard without a keeper. It gets a replica only after a removal, and
+	// after the hosts with a keeper.
+	Reserve bool
 	keeperapi.StoreOffer
 }
 
@@ -114,7 +118,7 @@ func (s shard) filled(store keeperapi.Store) []Node {
 	})
 }
 
-// spares returns the nodes that could take a further replica, those with an empty directory first.
+// spares returns the nodes that could take a further replica, those with an empty directory first, and reserves last.
 func (s shard) spares(store keeperapi.Store) []Node {
 	spare := func(data keeperapi.StoreData) []Node {
 		return s.offering(func(n Node) bool {
@@ -122,7 +126,12 @@ func (s shard) spares(store keeperapi.Store) []Node {
 			return !recorded && !n.External && n.mayReplicate() && n.Data == data
 		})
 	}
-	return append(spare(keeperapi.DataNone), spare(keeperapi.DataReplica)...)
+	return reservesLast(append(spare(keeperapi.DataNone), spare(keeperapi.DataReplica)...))
+}
+
+func reservesLast(nodes []Node) []Node {
+	reserves := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return !n.Reserve })
+	return append(slices.DeleteFunc(nodes, func(n Node) bool { return n.Reserve }), reserves...)
 }
 
 // empty returns a new replica on a node.

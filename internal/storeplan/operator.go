@@ -137,6 +137,7 @@ func Removal(record *keeperapi.Stores, f *Fleet, node string) (effect string, no
 		others = s.offering(func(n Node) bool { return n.Name != node && slices.Contains(store.Claims, n.Name) })
 	}
 	otherFilling := slices.ContainsFunc(store.Replicas, func(r keeperapi.Replica) bool { return r.Node != node && r.Filling > 0 })
+	stalled := slices.IndexFunc(others, func(n Node) bool { return n.Stalled })
 	switch {
 	case f.Partial:
 		return "", refuse(keeperapi.CodeBusy, "the keepers have not heard from all nodes yet; try again")
@@ -150,6 +151,8 @@ func Removal(record *keeperapi.Stores, f *Fleet, node string) (effect string, no
 		return s.lastPair(store, node, others[0])
 	case len(others) < replicated-1 && (len(working) > len(others) || otherFilling):
 		return "", refuse(keeperapi.CodePreflight, "without %s, only one of the store's three replicas would be running and in sync, so the store would stop: start or replace the missing replica, or wait until pushctl store shows it in sync, or add --force", node)
+	case stalled >= 0 && slices.ContainsFunc(working, func(n Node) bool { return n.Name == node && !n.Stalled }):
+		return "", refuse(keeperapi.CodePreflight, "the replica on %s cannot write or is not in sync, so the store would stop without %s: repair or remove %[1]s first (see pushctl store), or add --force", others[stalled].Name, node)
 	case len(s.spares(store)) > 0:
 		return "The replica of the store moves to " + s.spares(store)[0].Name + ".", nil
 	}
@@ -161,10 +164,27 @@ func (s shard) lastPair(store keeperapi.Store, node string, last Node) (string, 
 	switch r, _ := store.On(last.Name); {
 	case !last.Joined:
 		return "", refuse(keeperapi.CodePreflight, "the store needs both %s and %s, so it would stop: run pushctl store shrink %[2]s first, or add --force", node, last.Name)
+	case last.Stalled:
+		return "", refuse(keeperapi.CodePreflight, "the replica on %s cannot write or is not in sync, so it cannot continue without %s: repair it first (see pushctl store), or add --force", last.Name, node)
 	case !r.Complete && !last.Sole:
 		return "", refuse(keeperapi.CodePreflight, "%s is not yet known to have all stored messages: run pushd on %s until pushctl store shows both replicas in sync, and try again; if that host is lost, run pushctl recover on %[1]s", last.Name, node)
 	}
 	return "The store goes from 2 copies to 1, on " + last.Name + ". Stored messages are refused for about ten seconds.", nil
+}
+
+// HandOver returns the record in which a spare has taken the place of a node's replica, and the steps that are pending.
+// The node keeps its files. It returns record itself unless the other two replicas work, and so can fill the new one.
+func HandOver(record *keeperapi.Stores, f *Fleet, node string) (*keeperapi.Stores, []string) {
+	name, holds := record.Nodes()[node]
+	s, store := shard{f, name}, normal(record.Of(name))
+	others := slices.DeleteFunc(s.filled(store), func(n Node) bool { return n.Name == node || n.Stalled })
+	pending, spares := Pending(record, f), s.spares(store)
+	i := slices.Index(store.Names(), node)
+	if !holds || i < 0 || len(pending) > 0 || len(spares) == 0 || len(others) < replicated-1 || store.Adopting {
+		return record, pending
+	}
+	store.Replicas[i] = s.successor(spares[0], record.Revision+1)
+	return with(record, store, f.NewID), []string{spares[0].Name + " is starting its replica"}
 }
 
 // Pending describes the steps that running nodes still have to take to match the record.

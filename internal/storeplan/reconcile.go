@@ -128,7 +128,7 @@ func (s shard) begin(store keeperapi.Store) keeperapi.Store {
 				return (n.Data == keeperapi.DataNone || n.mayReplicate()) && former == slices.ContainsFunc(store.Former, func(r keeperapi.Replica) bool { return r.Node == n.Name })
 			})
 		}
-		return s.create(store, append(free(true), free(false)...))
+		return s.create(store, append(free(true), reservesLast(free(false))...))
 	}
 	return store
 }
@@ -181,7 +181,7 @@ func adopt(store keeperapi.Store, nodes []Node) keeperapi.Store {
 func (s shard) create(store keeperapi.Store, nodes []Node) keeperapi.Store {
 	replicas := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return !n.mayRunReplica() })
 	single := slices.IndexFunc(nodes, func(n Node) bool {
-		return n.Inbox == 1 || n.mayRunSingle() && (n.Restoring || s.name == "" && s.Hosts < replicated)
+		return n.Inbox == 1 || n.mayRunSingle() && (n.Restoring || s.name != "" || s.Hosts < replicated)
 	})
 	switch {
 	case len(replicas) >= replicated:
@@ -313,13 +313,7 @@ func (s shard) replaceOne(store keeperapi.Store, revision uint64) keeperapi.Stor
 	if !enough {
 		return store
 	}
-	successor := func(n Node) keeperapi.Replica {
-		r := s.empty(n)
-		if !n.older() {
-			r.Filling = revision
-		}
-		return r
-	}
+	successor := func(n Node) keeperapi.Replica { return s.successor(n, revision) }
 	spares := s.spares(store)
 	if len(store.Replicas) < replicated && len(spares) > 0 {
 		store.Replicas = append(store.Replicas, successor(spares[0]))
@@ -328,7 +322,7 @@ func (s shard) replaceOne(store keeperapi.Store, revision uint64) keeperapi.Stor
 	for i, r := range store.Replicas {
 		n, running := s.node(r.Node)
 		// A node that has only stopped may return, so an idle spare does not replace it.
-		spare := slices.IndexFunc(spares, func(spare Node) bool { return running || spare.Recent })
+		spare := slices.IndexFunc(spares, func(spare Node) bool { return running || spare.Recent && !spare.Reserve })
 		switch {
 		case n.Silent || slices.Contains(namesOf(working), r.Node) && !s.mayRebuild(store, n):
 			continue
@@ -346,6 +340,15 @@ func (s shard) replaceOne(store keeperapi.Store, revision uint64) keeperapi.Stor
 		break
 	}
 	return store
+}
+
+// successor returns a new replica that the others fill. revision is that of the next record.
+func (s shard) successor(n Node, revision uint64) keeperapi.Replica {
+	r := s.empty(n)
+	if !n.older() {
+		r.Filling = revision
+	}
+	return r
 }
 
 // seal records which of two remaining replicas could continue alone. Once the third is locked out, every message

@@ -163,6 +163,7 @@ func (s *Server) routes() []route {
 		{"POST", "/v1/rollouts/{id}/abort", operate, taking(s, s.moveRollout(state.OpRolloutAbort))},
 		{"DELETE", "/v1/nodes/{id}", operate, s.leader(s.forgetNode)},
 		{"POST", "/v1/nodes/{id}/remove", admin, taking(s, s.removeNode)},
+		{"POST", "/v1/nodes/{id}/handover", admin, taking(s, s.handOver)},
 		{"GET", "/v1/trust", read, s.linear(s.trust)},
 		{"POST", "/v1/invitations", admin, taking(s, s.invite)},
 		{"GET", "/v1/invitations", admin, s.linear(s.joinTokens)},

@@ -262,6 +262,7 @@ func (m *Member) leadTerm(ctx context.Context, term uint64) {
 		pause(reign, time.Second)
 	} else {
 		work.Go(func() { m.trust.Run(reign) })
+		work.Go(func() { m.trust.KeepKeepers(reign) })
 		work.Go(func() { m.seedItems(reign) })
 		work.Go(func() { m.acme.Run(reign) })
 		m.nodes.Open(reign, func() string { return m.successor(ctx) })
@@ -372,6 +373,7 @@ func (m *Member) Status() keeperapi.Status {
 		UptimeMS: time.Since(m.began).Milliseconds(), Members: []keeperapi.Member{}, DiskFree: s.DiskFree, Certificates: m.certificates()}
 	out.UnknownVariables = m.cfg.UnknownVariables
 	out.HostProblems = m.trust.HostProblems()
+	out.Hosts, out.Spares = m.trust.Spares()
 	if m.Leads() {
 		out.ACME = m.acme.Status()
 	}

@@ -12,13 +12,16 @@ import (
 
 // ServeHost is Serve for the token of a host that has joined, which opens only the session of that host's node.
 func (d *Sessions) ServeHost(ctx context.Context, conn net.Conn, in *bufio.Reader, from, host string, ready func(context.Context) error) error {
-	return d.serve(ctx, &session{conn: conn, from: from, host: host}, in, ready)
+	return d.serve(ctx, &session{conn: conn, from: from, host: host, hash: d.cfg.State.Trust().Hosts[host].Hash}, in, ready)
 }
 
 // barred returns why a node must not have a session, or nil.
 func (s *session) barred() *keeperapi.Error {
 	if no := s.all.cfg.State.Trust().Refuses(s.join.ID); no != nil {
 		return no
+	}
+	if t := s.all.cfg.State.Trust(); s.hash != "" && t.Hosts[s.host].Hash != s.hash { // another host has the name now
+		return t.RemovedByHash(s.hash)
 	}
 	if s.host != "" && s.host != s.join.ID {
 		return &keeperapi.Error{Code: keeperapi.CodeRole, Message: "this token belongs to the host " + s.host + ": use --node-name " + s.host}
@@ -34,10 +37,10 @@ func (s *session) mayKnowSecret() bool {
 
 // TrustChanged ends the sessions of removed nodes, and sends the others the current secrets.
 func (d *Sessions) TrustChanged() {
-	t := d.cfg.State.Trust()
-	for _, s := range d.covered(func(id string, _ map[string]string) bool { return t.Refuses(id) != nil }) {
-		no := t.Refuses(s.join.ID)
-		go s.end(&keeperapi.Bye{Reason: no.Message, Code: no.Code}) // ends when the node is notified, or cannot be
+	for _, s := range d.covered(func(string, map[string]string) bool { return true }) {
+		if no := s.barred(); no != nil {
+			go s.end(&keeperapi.Bye{Reason: no.Message, Code: no.Code}) // ends when the node is notified, or cannot be
+		}
 	}
 	d.wake()
 }

@@ -25,6 +25,7 @@ type session struct {
 	from string
 	by   string // name of the token that let it in, "" for none
 	host string // name of the host whose token let it in, "" for none
+	hash string // of that host's token
 	join keeperapi.Join
 
 	labels string // of join, in one form
@@ -101,6 +102,9 @@ func (s *session) admit(ctx context.Context, in *bufio.Reader, h *keeperapi.Hell
 		return no
 	}
 	if no := s.displaces(s.all.session(h.ID)); no != nil { // before the join overwrites the running node's record
+		return no
+	}
+	if no := s.claims(ctx); no != nil {
 		return no
 	}
 	before, known := s.all.cfg.State.Node(h.ID)

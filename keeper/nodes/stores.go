@@ -72,6 +72,8 @@ func (p *peers) observe(committed *keeperapi.Stores, t *state.Trust, connected f
 		peer.Store = p.stores.offers[name]
 		n := storeplan.NodeOf(peer)
 		n.Silent = !connected(name)
+		host, joined := t.Hosts[name]
+		n.Reserve = joined && !host.Keeper && n.Shard == ""
 		f.Nodes = append(f.Nodes, n)
 	}
 	record := storeplan.WithClaims(storeplan.Newer(committed, p.stores.brought), p.stores.claims, f.NewID)
@@ -199,11 +201,51 @@ func (d *Sessions) ChangeStores(ctx context.Context, who string, change *keepera
 
 // StoreRemoval is storeplan.Removal. holds reports whether the record names the node.
 func (d *Sessions) StoreRemoval(node string) (effect string, holds bool, no *keeperapi.Error) {
-	record, f, _ := d.peers.observe(d.cfg.State.Stores(), d.cfg.State.Trust(), d.connected)
+	record, f := d.observeReplicas()
 	shard, holds := record.Nodes()[node]
 	if holds && shard != "" && !slices.Contains(d.cfg.State.Placement().OrEmpty().Shards, shard) { // it has no messages yet
 		return "", true, nil
 	}
 	effect, no = storeplan.Removal(record, f, node)
 	return effect, holds, no
+}
+
+// observeReplicas is peers.observe with the replicas' own reports, which only an operator's changes depend on.
+func (d *Sessions) observeReplicas() (*keeperapi.Stores, *storeplan.Fleet) {
+	record, f, _ := d.peers.observe(d.cfg.State.Stores(), d.cfg.State.Trust(), d.connected)
+	for i, n := range f.Nodes {
+		if s := d.session(n.Name); s != nil {
+			f.Nodes[i].Stalled = s.replicaStalled()
+		}
+	}
+	return record, f
+}
+
+func (s *session) replicaStalled() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.beat != nil && s.beat.Load[keeperapi.LoadReplicaStalled] > 0
+}
+
+// AwaitReplicas gives stalled replicas the time to report again, because a report can be two heartbeats old.
+func (d *Sessions) AwaitReplicas(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, 2*d.cfg.Timing.Beat)
+	defer cancel()
+	all := func(string, map[string]string) bool { return true }
+	for ctx.Err() == nil && slices.ContainsFunc(d.covered(all), (*session).replicaStalled) {
+		time.Sleep(d.cfg.Timing.Gather)
+	}
+}
+
+// HandOverReplica records the result of storeplan.HandOver, and returns the steps that are pending.
+func (d *Sessions) HandOverReplica(ctx context.Context, node, who, why string) ([]string, error) {
+	d.recording.Lock()
+	defer d.recording.Unlock()
+	record, f := d.observeReplicas()
+	next, pending := storeplan.HandOver(record, f, node)
+	if next == record {
+		return pending, nil
+	}
+	defer d.wake()
+	return pending, d.record(ctx, next, who, why)
 }

@@ -62,6 +62,8 @@ const (
 
 	OpRevoke    Op = "revoke"    // since version 6
 	OpReaddress Op = "readdress" // since version 6
+
+	OpPromote Op = "promote" // since version 7
 )
 
 // judge checks a command and returns how to carry it out.
@@ -94,6 +96,7 @@ var judges = map[Op]judge{
 	OpPlace:          with((*State).judgePlacement),
 	OpRevoke:         with((*State).judgeRevocation),
 	OpReaddress:      with((*State).judgeReaddress),
+	OpPromote:        with((*State).judgePromotion),
 }
 
 // with reads the body first.
@@ -141,6 +144,8 @@ func (c *Command) Needs() int {
 		if b.Stopped {
 			return 5
 		}
+	case Promotion:
+		return 7
 	case Revocation, Readdress:
 		return 6
 	case keeperapi.Founding:

@@ -152,7 +152,7 @@ func (s *State) judgeEnrollment(c *command, b *Enrollment) (commit, *keeperapi.E
 			trust.Revision++
 		}
 		trust.Hosts[b.Name] = h
-		delete(trust.Removed, b.Name)
+		trust.release(b.Name)
 		t.audited("join host " + b.Name + " at " + b.Address)
 		return keeperapi.Result{}
 	}, nil
@@ -211,7 +211,7 @@ func (s *State) judgeRemoval(_ *command, b *Removal) (commit, *keeperapi.Error) 
 	return func(t *turn) keeperapi.Result {
 		trust := s.editTrust()
 		if b.Undo {
-			delete(trust.Removed, b.Node)
+			trust.release(b.Node)
 			t.audited("forget the removal of " + b.Node)
 			return keeperapi.Result{}
 		}
@@ -238,7 +238,7 @@ func (t *Trust) remove(name string, at keeperapi.Time) {
 	delete(t.Hosts, name)
 	t.Removed[name] = Removed{At: at, Hash: cmp.Or(h.Hash, t.Removed[name].Hash)}
 	if len(t.Removed) > removedMax {
-		delete(t.Removed, slices.MinFunc(slices.Sorted(maps.Keys(t.Removed)), func(a, b string) int { return cmp.Compare(t.Removed[a].At, t.Removed[b].At) }))
+		t.release(slices.MinFunc(slices.Sorted(maps.Keys(t.Removed)), func(a, b string) int { return cmp.Compare(t.Removed[a].At, t.Removed[b].At) }))
 	}
 	if !h.Shadow { // a shadow never had the secret
 		t.Secret.Due = true

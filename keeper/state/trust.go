@@ -23,6 +23,9 @@ type Trust struct {
 	Removed     map[string]Removed    `json:"removed,omitempty"`      // by name
 	RevokedKeys [][]byte              `json:"revoked_keys,omitempty"` // of removed keepers
 	Replaced    []string              `json:"replaced,omitempty"`     // token hashes of replaced hosts; they outlast the reuse of a name
+	// Departed has the token hashes of the hosts whose names have left Removed. No command depends on it, so keepers of
+	// earlier releases may drop it.
+	Departed []string `json:"departed,omitempty"`
 
 	Former []keeperapi.FormerHost `json:"former,omitempty"`
 }
@@ -123,7 +126,18 @@ func (t *Trust) RemovedByHash(hash string) *keeperapi.Error {
 			return t.Refuses(name)
 		}
 	}
+	if slices.Contains(t.Departed, hash) {
+		return refuse(keeperapi.CodeRemoved, "this host was removed from the fleet, and another host may have its name; to use it again, run pushctl join there with a new token")
+	}
 	return nil
+}
+
+// release accepts a name again. The host that had the name stays refused.
+func (t *Trust) release(name string) {
+	if hash := t.Removed[name].Hash; hash != "" {
+		t.Departed = keepLast(append(slices.Clone(t.Departed), hash), removedMax)
+	}
+	delete(t.Removed, name)
 }
 
 // Refuses returns the refusal for the name of a removed node, or nil.

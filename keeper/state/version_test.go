@@ -56,6 +56,7 @@ var bodies = map[Op]any{
 	OpDocument:  keeperapi.Document{},
 	OpRevoke:    Revocation{},
 	OpReaddress: Readdress{},
+	OpPromote:   Promotion{},
 }
 
 // TestFieldsHaveAVersion: releases from that version on understand a field. One

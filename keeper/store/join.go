@@ -280,7 +280,9 @@ func (s *Store) answer(c call) reply {
 	case callFound:
 		err = s.foundWith(c)
 	case callJoin:
-		err = s.noteMove(c)
+		if err = s.refuseCopy(c); err == nil {
+			err = s.noteMove(c)
+		}
 		if err != nil {
 			break
 		}

@@ -98,6 +98,31 @@ func (s *Store) move(ctx context.Context, m Member, address string) error {
 	return s.callError(s.await(ctx, add(raft.ServerID(m.ID), raft.ServerAddress(address), 0, untilEnd(ctx))))
 }
 
+// refuseCopy refuses a caller that would take the place of a member that still runs, such as a copy of its disk.
+func (s *Store) refuseCopy(c call) error {
+	old, in := s.member(c.ID)
+	moves := old.Address != c.Address
+	if !in || !moves && (!c.Fresh || c.Cluster == s.ident.cluster()) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(s.ctx, s.cfg.Timing.RPC/4) // the caller also waits for noteMove and letIn
+	defer cancel()
+	r, err := s.link.call(ctx, old.Address, call{Kind: callStatus, ID: s.cfg.ID, Address: s.link.advertise})
+	if err == nil && r.ID == c.ID && r.Address == old.Address && (moves || r.HasState) {
+		s.silent.Delete(c.ID)
+		return fmt.Errorf("the member %s is running at %s; if this keeper is a copy of it, stop the copy", c.ID, old.Address)
+	}
+	if err == nil || ctx.Err() == nil {
+		s.silent.Delete(c.ID)
+		return nil
+	}
+	// One timeout may only mean a busy machine.
+	if since, _ := s.silent.LoadOrStore(c.ID, time.Now()); time.Since(since.(time.Time)) < 3*s.cfg.Timing.RPC {
+		return fmt.Errorf("checking whether the member %s still runs at %s; try again", c.ID, old.Address)
+	}
+	return nil
+}
+
 // noteMove lets this member reach a caller at its new address until the configuration changes. Without the caller's
 // vote, there may never be a leader to record that address.
 // It refuses an address that does not lead to the caller. The caller would never learn that such an address was
@@ -223,6 +248,7 @@ func (s *Store) Transfer(ctx context.Context, id string) error {
 // configured notes that this member is in a committed configuration.
 func (s *Store) configured(c raft.Configuration) {
 	s.link.moved.Clear()
+	s.silent.Clear()
 	if slices.ContainsFunc(c.Servers, func(m raft.Server) bool { return string(m.ID) == s.cfg.ID }) {
 		if err := s.ident.change(func(d *identityData) { d.Joined = true }); err != nil {
 			s.log.Error("cannot record that this member has joined", "err", err)

@@ -15,8 +15,9 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"github.com/pushfleet/pushfleet/internal/signal"
 	"golang.org/x/sys/unix"
+
+	"github.com/pushfleet/pushfleet/internal/signal"
 )
 
 // Machine is the replicated state. All calls come from one goroutine. Apply
@@ -58,6 +59,7 @@ type Store struct {
 	barrierTerm atomic.Uint64                     // the term in which this leader has committed an entry
 	elections   atomic.Uint64                     // times this member became leader
 	transfers   sync.Mutex                        // one transfer at a time
+	silent      sync.Map                          // by member: since when its address has not responded; see refuseCopy
 	health      atomic.Pointer[map[string]Health] // see healths
 	confirmer   confirmer
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"maps"
+	"net"
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/configitem"
@@ -24,6 +25,14 @@ func (s *Service) readdress(ctx context.Context, r *keeperapi.RenewRequest) erro
 	}
 	if err := pki.CheckAddress(r.Address); err != nil {
 		return refuse(keeperapi.CodeMalformed, "%s", err)
+	}
+	if no := s.cfg.Sessions.CheckMove(host.Name, host.Address); no != nil {
+		return no
+	}
+	if slices.ContainsFunc(s.cfg.Member.Status().Members, func(m keeperapi.Member) bool {
+		return m.ID == host.Name && m.Address == net.JoinHostPort(host.Address, keeperapi.RaftPort) && (m.OK || m.Leader || !m.Known)
+	}) {
+		return refuse(keeperapi.CodeExists, "the keeper of %s still runs at %s: if this machine is a copy of its disk, stop the copy, and add new hosts with pushctl join", host.Name, host.Address)
 	}
 	return s.commit(ctx, Caller{Who: host.Name}, state.OpReaddress, state.Readdress{Host: host.Name, Address: r.Address})
 }

@@ -181,6 +181,9 @@ func (s *Service) behindCA(t *state.Trust) (keepers, nodes []string) {
 		if n, known := s.cfg.State.Node(name); h.NodeHas != t.Revision && (all || known && n.DeadFor(s.cfg.Now()) <= 0) {
 			nodes = append(nodes, name)
 		}
+		if has, running := s.standbys.running(h.Hash); !h.Keeper && running && has != t.Revision && all {
+			nodes = append(nodes, name)
+		}
 	}
 	return keepers, nodes
 }

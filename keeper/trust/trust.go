@@ -18,6 +18,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pki"
 	"github.com/pushfleet/pushfleet/keeper/nodes"
+	"github.com/pushfleet/pushfleet/keeper/roles"
 	"github.com/pushfleet/pushfleet/keeper/state"
 	"github.com/pushfleet/pushfleet/keeper/watch"
 )
@@ -47,8 +48,9 @@ type Config struct {
 
 // Service is safe for concurrent use. The methods that change the state are for the leader.
 type Service struct {
-	cfg    Config
-	second secondFleet
+	cfg      Config
+	second   secondFleet
+	standbys standbys
 }
 
 // New returns a service; the leader calls Run.
@@ -97,6 +99,9 @@ func (s *Service) Enroll(ctx context.Context, from string, r *keeperapi.EnrollRe
 		if err := checkApplicant(&r.Applicant); err != nil {
 			return nil, refuse(keeperapi.CodeMalformed, "%s", err)
 		}
+	}
+	if known && s.cfg.State.Trust().Refuses(r.Name) != nil && !roles.NameReusable(s.cfg.State.Stores(), r.Name) {
+		return nil, refuse(keeperapi.CodeBusy, "the keepers are still recording the removal of %s; try again", r.Name)
 	}
 	usable := func(t keeperapi.JoinToken) bool { return t.ID == invitation.ID() && t.Role == "" && !t.Shadow }
 	if r.Adopt && known && slices.ContainsFunc(s.cfg.State.Trust().JoinTokens(s.cfg.Now()), usable) {
@@ -174,6 +179,8 @@ func (s *Service) Renew(ctx context.Context, r *keeperapi.RenewRequest, leads bo
 		return nil, refuse(keeperapi.CodeNoLeader, "the host's registration has not reached this keeper yet; try again")
 	case !known:
 		return nil, refuse(keeperapi.CodeToken, "the token does not belong to a host of this fleet: join the host with pushctl join")
+	case r.Part == keeperapi.PartStandby && !host.Shadow:
+		return s.renewStandby(t, host, r, leads)
 	case r.Part == keeperapi.PartKeeper && host.Keeper:
 		has = host.KeeperHas
 	case r.Part != keeperapi.PartNode:

@@ -6,6 +6,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 
@@ -80,11 +81,26 @@ func (s *Session) prepare(c Config) error {
 	}
 	f.ID, f.Dir, f.Version = node.NodeName, node.StateDir, build.Version
 	f.Address, f.Labels = apiAddress(node), node.Keeper.LabelMap()
+	f.AddLoad = func(load map[string]float64) {
+		c.Follow.AddLoad(load)
+		if replicaStalled(f.Stats()) {
+			load[keeperapi.LoadReplicaStalled] = 1
+		}
+	}
 	s.Follower, err = follow.New(f)
 	if err != nil {
 		return fmt.Errorf("%w; choose a writable directory with --state-dir, or run with --keeper off", err)
 	}
 	return nil
+}
+
+// replicaStalled reports whether pushctl store would show the node's replica as not in sync. s may be nil.
+func replicaStalled(s *pushdapi.Stats) bool {
+	if s == nil || s.StoreDisk == nil {
+		return false
+	}
+	return s.StoreDisk.Failed || s.Inbox != nil && s.Inbox.State != nil &&
+		slices.ContainsFunc(s.Inbox.State.Replicas, func(r pushdapi.ReplicaState) bool { return r.Node == s.Node && !r.InSync })
 }
 
 // prepareShadow lets a joined shadow poll the keepers for its certificate and the operators' tokens.

@@ -1,0 +1,84 @@
+package nodes
+
+import (
+	"context"
+	"net"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/keeper/roles"
+)
+
+// lookupMax limits the resolution of a host's address.
+const lookupMax = time.Second
+
+// claims refuses the session of a host's new process while the registered process may still run.
+func (s *session) claims(ctx context.Context) *keeperapi.Error {
+	registered, known := s.all.cfg.State.Node(s.join.ID)
+	if s.host == "" || !known || registered.Epoch == s.join.Epoch {
+		return nil
+	}
+	address := s.all.cfg.State.Trust().Hosts[s.host].Address
+	claim := s.all.claimAgainst(&registered)
+	if !claim.Granted() {
+		claim.AtHome = comesFrom(ctx, s.from, address)
+	}
+	if claim.Granted() {
+		return nil
+	}
+	return stillRuns(s.host, address)
+}
+
+func stillRuns(host, address string) *keeperapi.Error {
+	return &keeperapi.Error{Code: keeperapi.CodeExists, Node: host, Message: "the host " + host + " is running at " + address +
+		", or was until a few seconds ago: if this machine is a copy of its disk, stop the copy, and add new hosts with pushctl join"}
+}
+
+func (d *Sessions) claimAgainst(registered *keeperapi.Node) roles.Claim {
+	s := d.session(registered.ID)
+	d.peers.mu.Lock()
+	defer d.peers.mu.Unlock()
+	return roles.Claim{Heard: s != nil && s.lively(),
+		Leased: registered.DeadFor(d.cfg.Now()) <= 0 || time.Since(d.peers.ledAt) < d.cfg.Timing.Lease/2}
+}
+
+// comesFrom reports whether a connection's source, as HOST:PORT, is an IP address or DNS name.
+func comesFrom(ctx context.Context, source, address string) bool {
+	ctx, cancel := context.WithTimeout(ctx, lookupMax)
+	defer cancel()
+	from, _ := netip.ParseAddrPort(source)
+	all, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", address) // without an answer, the lease decides
+	return slices.ContainsFunc(all, func(ip netip.Addr) bool { return ip.Unmap() == from.Addr().Unmap() })
+}
+
+// CheckMove refuses a new address for a host whose node still runs with the recorded address.
+func (d *Sessions) CheckMove(host, recorded string) *keeperapi.Error {
+	registered, known := d.cfg.State.Node(host)
+	api, err := url.Parse(registered.Address)
+	if known && err == nil && strings.EqualFold(api.Hostname(), recorded) && !d.claimAgainst(&registered).Granted() {
+		return stillRuns(host, recorded)
+	}
+	return nil
+}
+
+// Hosts returns what the nodes show of the joined hosts. The caller adds the state of their keepers.
+func (d *Sessions) Hosts() (hosts []roles.Host) {
+	main := d.cfg.State.Stores().Of("")
+	for name, h := range d.cfg.State.Trust().Hosts {
+		if !h.Shadow {
+			_, replica := main.On(name)
+			hosts = append(hosts, roles.Host{Name: name, Keeper: h.Keeper, Running: d.connected(name), Replica: replica})
+		}
+	}
+	d.peers.mu.Lock()
+	defer d.peers.mu.Unlock()
+	for i := range hosts {
+		hosts[i].Shard = d.peers.all[hosts[i].Name].Shard != ""
+	}
+	slices.SortFunc(hosts, func(a, b roles.Host) int { return strings.Compare(a.Name, b.Name) })
+	return hosts
+}
