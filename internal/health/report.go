@@ -45,6 +45,8 @@ type Report struct {
 	Acknowledged []pushdapi.Incident `json:"acknowledged,omitempty" added:"6"`
 	// Service is the sum of all nodes that measure it.
 	Service *pushdapi.Service `json:"service,omitempty" added:"6"`
+	// Survives says which further loss of a host a fleet from pushctl init would survive. It does not change the state.
+	Survives string `json:"survives,omitempty" added:"6"`
 }
 
 // Component sums up one part of the fleet.
@@ -59,6 +61,7 @@ func Judge(v *View) *Report {
 	r := &Report{At: v.Now, State: StateOK, Nodes: len(v.Nodes), Problems: append([]Finding{}, findings(v)...), Unseen: unseen(v), Differences: differences(v)}
 	r.Risks = append(withoutBackup(v), unknownVariables(v)...)
 	r.SuccessRates, r.Service = successRates(v), fleetService(v)
+	r.Survives = survival(v)
 	r.Impacts = impacts(v, r.Problems)
 	if assessed := v.assessed(); assessed != nil {
 		r.Notices, r.Acknowledged = assessed.Notices, assessed.Acknowledged

@@ -125,13 +125,16 @@ func keeperAdvice(s *keeperapi.Status) []string {
 		}
 	}
 	spare := (voters-1)/2 - down
+	recovery, replace := "pushctl keeper recover", "replace it with pushctl keeper remove ID and pushctl keeper join."
+	if s.Hosts > 0 {
+		recovery, replace = "pushctl recover --help", "replace its host with pushctl nodes remove NAME and pushctl join."
+	}
 	switch {
 	case s.LeaderID == "":
 		return []string{"", "There is no leader: nodes keep their knob values, but changes are impossible.",
-			"Start the missing keepers; if their disks are lost, see pushctl keeper recover."}
+			"Start the missing keepers; if their disks are lost, see " + recovery + "."}
 	case down > 0 && spare <= 0:
-		return []string{"", "One more failure will block knob changes. Restart the unreachable keeper, or",
-			"replace it with pushctl keeper remove ID and pushctl keeper join."}
+		return []string{"", "One more failure will block knob changes. Restart the unreachable keeper, or", replace}
 	case slices.ContainsFunc(s.Members, diskLow) || low(s.DiskFree):
 		return []string{"", "A keeper with a full disk accepts no changes: free up space in its state_dir."}
 	case s.Nodes.Nacked+s.Nodes.Behind > 0:

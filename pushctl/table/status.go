@@ -57,6 +57,9 @@ func Status(r *health.Report, wide bool, st Style) []string {
 		block := hang("    "+c.Name, Safe(c.Summary), 4+statusComponent)
 		lines = append(append(lines, st.Apply(stateMark(c.State), word)+block[0][len(word):]), block[1:]...)
 	}
+	if r.Survives != "" {
+		lines = append(lines, hang("    survives", Safe(r.Survives), 4+statusComponent)...)
+	}
 	if wide {
 		lines = append(lines, statusDifferences(r.Differences, st)...)
 	}

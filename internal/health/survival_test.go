@@ -1,0 +1,32 @@
+package health
+
+import (
+	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+func TestSurvival(t *testing.T) {
+	f := func(hosts, keepers, working, inSync int, want string) {
+		t.Helper()
+		k, store := &keeperapi.Status{ID: "a", LeaderID: "a", Hosts: hosts}, &pushdapi.StoreState{Leader: "a"}
+		for i := range keepers {
+			k.Members = append(k.Members, keeperapi.Member{Voter: true, OK: i < working})
+			store.Replicas = append(store.Replicas, pushdapi.ReplicaState{Node: "abc"[i : i+1], InSync: i < inSync})
+		}
+		if hosts > keepers {
+			k.Spares = []string{"d"}
+		}
+		v := &View{Keepers: []Keeper{{Status: k}}, Nodes: []Node{{Name: "a", Stats: &pushdapi.Stats{Node: "a", Inbox: &pushdapi.Inbox{State: store}}}}}
+		if got := survival(v); got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+	f(0, 3, 3, 3, "")
+	f(3, 3, 3, 3, "the loss of any one host")
+	f(4, 3, 3, 3, "the loss of any one host; spare: d")
+	f(3, 3, 3, 2, "no loss of a host is safe: 2 replicas in sync")
+	f(3, 3, 2, 3, "no loss of a host is safe: 2 working keepers")
+	f(1, 1, 1, 1, "no loss of a host is safe: 1 working keeper, 1 replica in sync")
+}
