@@ -118,7 +118,7 @@ soak-keeper: build releases ## inject faults into keepers of two releases for NE
 	E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -timeout 0 -run Linearizable -v ./keeper/e2e
 
 soak-fleet: build ## long faults, a disaster, and random faults for NEMESIS (3m) with CLIENTS (30000); verifies every message
-	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run TestFaultsOutlast -v ./pushd/cluster/e2e
+	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run 'TestFaultsOutlast|TestReplaceAllHosts|TestCopiedDisk|TestRestore.*Regions|TestRestoreIntoRunningFleet' -v ./pushd/cluster/e2e
 	E2E_DISASTER=1 BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -run TestOneHostGrowsToThree -v ./pushd/cluster/e2e
 	E2E_CLIENTS=$(CLIENTS) E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -timeout 0 -parallel 1 -run 'TestFleet|TestOperator|TestRestless' -v ./pushd/cluster/e2e
 
@@ -144,6 +144,7 @@ simulate: ## check delivery under random faults on a simulated network, with 1,0
 	share=$$(( $(or $(SEEDS),100000) / $$(nproc) )); seq 0 $$share $$(( share * $$(nproc) - 1 )) | GOGC=300 GOMEMLIMIT=512MiB xargs -P 0 -I FIRST \
 		bin/simulator -test.cpu 1 -test.v -test.run 'TestSimulatedSeeds|TestSimulatedClients$$|TestShortageOfCPU' -sim.first FIRST -sim.seeds $$share -sim.clientseeds $$share
 	$(GO) test -trimpath -count=1 -timeout 0 -run TestSimulatedStores -v ./keeper/nodes -sim.seeds $(or $(SEEDS),100000)
+	$(GO) test -trimpath -count=1 -timeout 0 -run TestSimulatedHosts -v ./keeper/roles -sim.seeds $(or $(SEEDS),100000)
 	$(GO) test -trimpath -count=1 -timeout 0 -run TestEarlyStopping -v ./pushctl/experiment/verdict -runs 10000
 	$(GO) test -trimpath -count=1 -timeout 0 -run TestReconcilerModel ./keeper/acme -seeds 1000
 

@@ -16,6 +16,7 @@ func linuxCommand(name string) app.Command {
 		"init":      setup.Init,
 		"readdress": setup.Readdress,
 		"backup":    setup.Backup,
+		"restore":   setup.Restore,
 		"recover":   setup.Recover,
 		"probe":     diagnose.Probe,
 		"bench":     bench.Bench,

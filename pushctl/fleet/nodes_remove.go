@@ -1,9 +1,11 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,7 +20,7 @@ func nodesRemoveCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "remove", Usage: "take a host out of the fleet, and revoke its access",
 		UsageText: "pushctl nodes remove NAME [--dry-run] [--token NAME] [--force] [--why TEXT]",
-		Description: `This command removes the host's node, keeper and store replica, revokes its identity, and rotates the keys that it had. It refuses a removal that would stop the keepers or the store. If the command is interrupted, run it again.
+		Description: `This command removes the host's node, keeper and store replica, revokes its identity, and rotates the keys that it had. A spare host takes over its roles, before the removal if the host is running. The command refuses a removal that would stop the keepers or the store. If the command is interrupted, run it again.
 
 A running host asks its clients to reconnect, and stops. They may get a gap, which "pushctl drain" before the removal avoids.
 
@@ -53,6 +55,11 @@ func removeNode(f *app.Fleet, c *cli.Context) error {
 		fmt.Fprintln(f.Err, strings.Join(planLines(plan), "\n"))
 	}
 	request.DryRun = false
+	if !older && !request.Force && (plan.Successor != "" || plan.Store != "") && isRunning(c.Context, f, name) {
+		if err := handOver(c.Context, f, name, request.Why); err != nil && !needsUpgrade(err) {
+			return fmt.Errorf("%s was not removed: %w; or add --force", table.Safe(name), err)
+		}
+	}
 	if !older && plan.Keeper && usesOnlyKeeper(c.Context, f, name) {
 		printRemovalWarnings(f, plan)
 		return removeOwnKeeper(c.Context, f, name, request)
@@ -64,11 +71,53 @@ func removeNode(f *app.Fleet, c *cli.Context) error {
 	if !older && len(r.Parts) == 0 && len(plan.Parts) > 0 { // the request was sent again after its response was lost
 		r = plan
 	}
+	if !older { // a spare may have taken over since the plan
+		r.Successor, r.Store = cmp.Or(r.Successor, plan.Successor), cmp.Or(r.Store, plan.Store)
+	}
 	printRemovalWarnings(f, r)
 	if err := awaitRemoval(f, c, r); err != nil {
 		return fmt.Errorf("%s was removed: %w", table.Safe(r.Node), err)
 	}
 	return f.Print(app.One(r, func() []string { return removalLines(r) }))
+}
+
+func isRunning(ctx context.Context, f *app.Fleet, name string) bool {
+	s, err := f.Placement(ctx)
+	return err == nil && !slices.Contains(s.Behind, name) && slices.ContainsFunc(s.Nodes, func(n keeperapi.PlacedNode) bool { return n.Node == name })
+}
+
+// needsUpgrade reports whether a keeper's release is too old for a spare to take over. A removal must not wait for that.
+func needsUpgrade(err error) bool {
+	refusal, refused := errors.AsType[*keeperapi.Error](err)
+	return refused && refusal.Code == keeperapi.CodeVersion
+}
+
+// handOverMax limits the wait for the spare hosts, which may have to copy the whole store.
+const handOverMax = 10 * time.Minute
+
+// handOver returns when the spare hosts have taken over the roles of a host. Earlier keepers have no spare hosts.
+func handOver(parent context.Context, f *app.Fleet, name, why string) error {
+	ctx, cancel := context.WithTimeout(parent, handOverMax)
+	defer cancel()
+	progress, last := app.Progress{Options: f.Options}, "no keeper responds"
+	for {
+		r, err := f.HandOver(ctx, name, keeperapi.HandOverRequest{Why: why})
+		refusal, refused := errors.AsType[*keeperapi.Error](err)
+		switch {
+		case err == nil && len(r.Pending) == 0, refused && refusal.Code == keeperapi.CodeNotFound:
+			return nil
+		case err == nil:
+			last = table.Safe(r.Pending[0])
+			progress.Tell(last)
+		case ctx.Err() == nil && !app.IsTransient(err) && !app.IsSilence(err):
+			return err
+		}
+		select {
+		case <-time.After(200 * time.Millisecond):
+		case <-ctx.Done():
+			return cmp.Or(parent.Err(), app.Partial(fmt.Errorf("a spare host has not finished taking over (%s): see pushctl status, and repeat this command", last)))
+		}
+	}
 }
 
 func printRemovalWarnings(f *app.Fleet, r *keeperapi.Removal) {
@@ -108,6 +157,13 @@ func usesOnlyKeeper(ctx context.Context, f *app.Fleet, host string) bool {
 
 func awaitRemoval(f *app.Fleet, c *cli.Context, r *keeperapi.Removal) error {
 	_, err := followRotations(f, c)
+	if err == nil && r.Successor != "" {
+		err = handOver(c.Context, f, r.Node, c.String("why"))
+	}
+	if needsUpgrade(err) {
+		fmt.Fprintln(f.Err, table.Safe("warning: "+r.Successor+" takes over the keeper only after all keepers are upgraded: "+err.Error()))
+		r.Successor, err = "", nil
+	}
 	if err != nil || r.Store == "" {
 		return err
 	}
@@ -127,7 +183,9 @@ func planLines(r *keeperapi.Removal) []string {
 
 func removalLines(r *keeperapi.Removal) []string {
 	lines := []string{"removed " + table.Safe(r.Node)}
-	if r.Keeper {
+	if r.Successor != "" {
+		lines[0] += ", and moved its keeper to " + table.Safe(r.Successor)
+	} else if r.Keeper {
 		lines[0] += " and its keeper; the next host that joins takes over both roles"
 	}
 	if r.Store != "" {

@@ -16,6 +16,9 @@ import (
 
 const (
 	archiveFormat = 1
+	// formatWithoutCA is for a fleet that was not created with pushctl init. An earlier pushctl would restore it without a CA.
+	formatWithoutCA = 2
+
 	passphraseMin = 16        // bytes
 	scryptCost    = 16        // 64 MiB, which a small host can spare
 	manifestMax   = 512 << 20 // bytes
@@ -27,6 +30,8 @@ type manifest struct {
 	Fleet    keeperapi.FleetExport `json:"fleet"`
 	Files    map[string][]byte     `json:"files"` // of /etc/pushd
 	HasStore bool                  `json:"has_store"`
+	// Regions has the region of each shard whose nodes are all in one; "" is the main shard.
+	Regions map[string]string `json:"regions,omitempty"`
 }
 
 // writeArchive verifies the store's backup while it copies it.
@@ -90,8 +95,8 @@ func readDecrypted(r io.Reader, use func(*manifest, io.Reader) error) (*manifest
 	if err := decoder.Decode(m); err != nil {
 		return nil, fmt.Errorf("the file is truncated or damaged: %w", err)
 	}
-	if m.Format != archiveFormat {
-		return nil, fmt.Errorf("the file has format version %d, but this pushctl reads version %d", m.Format, archiveFormat)
+	if m.Format != archiveFormat && m.Format != formatWithoutCA {
+		return nil, fmt.Errorf("the file has format version %d, but this pushctl reads up to version %d", m.Format, formatWithoutCA)
 	}
 	return m, use(m, io.MultiReader(decoder.Buffered(), r))
 }

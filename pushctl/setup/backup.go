@@ -21,7 +21,9 @@ func Backup(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "backup", Category: "fleet", Usage: "back up the whole fleet to one encrypted file",
 		UsageText: "pushctl backup [FILE] [--passphrase-file FILE] [--keep N] [--force] …",
-		Description: `Run this command as root on a host with a keeper. The file has the keepers' state, the CA, the configuration and the stored messages. Without FILE, it is written to /var/backups/pushfleet, and the oldest backups there are deleted. Restore it with "pushctl init --restore".
+		Description: `The file has the keepers' state, the configuration and the stored messages of all shards. Without FILE, it is written to /var/backups/pushfleet, and the oldest backups there are deleted.
+
+In a fleet from "pushctl init", run this command as root on a host with a keeper. The file then has the CA too, and "pushctl init --restore" restores it. Any other fleet needs the admin role and --passphrase-file, and "pushctl restore" restores it.
 
   pushctl backup
   pushctl backup fleet.age`,
@@ -48,12 +50,15 @@ func backUp(o *app.Options, c *cli.Context) error {
 	if err == nil && old.Mode().IsRegular() && old.Size() > 0 && !c.Bool("force") { // mktemp and shell redirections make empty files
 		return fmt.Errorf("%s already exists: choose another name, or add --force to replace it", c.Args().First())
 	}
+	if machine := (&host{}); !c.IsSet("root") && machine.readInstallation() == nil && machine.installed == nil && !machine.emptied {
+		return withFleet(o.Env, 0, 1, backUpFleet)(c)
+	}
 	h, err := openHost(c)
 	if err != nil {
 		return err
 	}
-	if h.installed == nil || !exists(string(h.identity(keeper))) {
-		return errors.New("this host has no keeper from pushctl init or join: use one that has, or run pushctl keeper backup and pushctl store backup")
+	if !h.hasKeeper() {
+		return errNoKeeper
 	}
 	if h.journal.restoring() {
 		return errors.New("a restore has not finished: repeat pushctl init --restore first")
@@ -68,30 +73,46 @@ func backUp(o *app.Options, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	return printWritten(o, file)
+}
+
+var errNoKeeper = errors.New("this host has no keeper from pushctl init or join: run this command as root on a host that has one")
+
+func printWritten(o *app.Options, file string) error {
 	return o.Print(app.One(map[string]string{"file": file}, func() []string { return []string{file + " written"} }))
 }
 
+// saveBackup writes FILE, or else a new file in the directory of the backups, from which it deletes the oldest.
+func (h *host) saveBackup(o *app.Options, c *cli.Context, write func(io.Writer) error) (file string, err error) {
+	if c.NArg() > 0 {
+		return c.Args().First(), o.WriteFile(c.Args().First(), app.Private, write)
+	}
+	file = filepath.Join(h.backupDir(), o.Now().UTC().Format(backupName))
+	if err = os.MkdirAll(h.backupDir(), 0o700); err == nil {
+		err = o.WriteFile(file, app.Private, write)
+	}
+	if err == nil {
+		err = pruneBackups(file, c.Int("keep"))
+	}
+	return file, err
+}
+
 func (h *host) takeBackup(o *app.Options, c *cli.Context) (file string, err error) {
-	passphrase, err := readPassphrase(cmp.Or(c.String("passphrase-file"), h.passphraseFile()))
+	if c.NArg() == 0 && h.root == "" && exists(backupTimerLink) { // a former spare has had no reason to expect backups
+		if err := h.markScheduled(); err != nil {
+			return "", err
+		}
+	}
+	passphrase, err := readPassphrase(cmp.Or(c.String("passphrase-file"), h.currentPassphraseFile()))
 	if err == nil && !c.IsSet("passphrase-file") {
 		err = h.updateKeeperPassphrase(passphrase)
 	}
 	if err != nil {
 		return "", err
 	}
-	file = c.Args().First()
-	if c.NArg() == 0 {
-		file = filepath.Join(h.backupDir(), o.Now().UTC().Format(backupName))
-		err = os.MkdirAll(h.backupDir(), 0o700)
-	}
-	if err == nil {
-		err = o.WriteFile(file, app.Private, func(w io.Writer) error { return h.writeBackup(c.Context, o, w, passphrase) })
-	}
+	file, err = h.saveBackup(o, c, func(w io.Writer) error { return h.writeBackup(c.Context, o, w, passphrase) })
 	if err == nil {
 		err = errors.Join(h.mark(pushdapi.BackupDoneFile, ""), os.RemoveAll(filepath.Join(h.nodeState(), pushdapi.BackupFailedFile)))
-	}
-	if err == nil && c.NArg() == 0 {
-		err = pruneBackups(file, c.Int("keep"))
 	}
 	return file, err
 }
@@ -124,6 +145,16 @@ func (h *host) writeBackup(ctx context.Context, o *app.Options, w io.Writer, pas
 	if err != nil {
 		return err
 	}
+	placement, err := f.Placement(ctx)
+	if err != nil {
+		return fmt.Errorf("cannot read the shards: %w", err)
+	}
+	m.Regions = regionsOf(placement)
+	return m.write(ctx, o, w, node, passphrase)
+}
+
+// write adds the messages of all shards to the manifest.
+func (m *manifest) write(ctx context.Context, o *app.Options, w io.Writer, node *pushdapi.Client, passphrase string) error {
 	if !m.HasStore {
 		fmt.Fprintln(o.Err, "this node has no store, so the backup has no messages")
 		return writeArchive(w, passphrase, m, strings.NewReader(""))

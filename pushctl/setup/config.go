@@ -16,6 +16,8 @@ const configHead = "# Written by pushctl init or pushctl join. You can edit this
 
 const settingsNote = "# The values in \"pushctl config get settings\" override this file on all hosts.\n"
 
+const regionLabel = "region="
+
 // toml builds a configuration file.
 type toml struct{ strings.Builder }
 
@@ -72,8 +74,10 @@ func (h *host) nodeConfig(e *keeperapi.Enrolled) string {
 	}
 	t.set("health", ":7404")
 	t.set("keeper_ca", id.Path(identity.CAFile), "keeper_token_file", id.Path(identity.TokenFile), "fleet", ":"+linkPort, "fleet_advertise", h.Address)
-	if e.Keeper != nil {
-		fmt.Fprintf(t, "fleet_replica = \":%s\"\ninbox = %d\n", replicaPort, keeperapi.FleetKeepers)
+	fmt.Fprintf(t, "fleet_replica = \":%s\"\ninbox = %d\n", replicaPort, keeperapi.FleetKeepers)
+	t.set("shard", h.shard)
+	if h.region != "" {
+		fmt.Fprintf(t, "labels = [%q]\n", regionLabel+h.region)
 	}
 	h.accessTables(t)
 	t.set("keys", cmp.Or(e.Settings.JWTKeysURL, h.jwtKeysFile()))

@@ -46,6 +46,8 @@ type host struct {
 	adopting  bool               // --adopt, also when the command is repeated
 	emptied   bool               // only the configuration of an earlier installation is left
 	moving    bool               // the address has just changed
+	shard     string             // of its replica; "" is the main shard
+	region    string
 
 	backup     *manifest // nil unless it is being restored
 	passphrase string    // of --restore
@@ -55,6 +57,7 @@ func hostFlags() []cli.Flag {
 	return []cli.Flag{
 		&cli.StringFlag{Name: "name", Usage: "use `NAME` for this machine (default: its host name)"},
 		&cli.StringFlag{Name: "address", Usage: "use `HOST`, an IP address or DNS name, as the address at which other machines reach this host (default: detected automatically)"},
+		&cli.StringFlag{Name: "region", Usage: "give this host's node the label region=`NAME`"},
 		&cli.BoolFlag{Name: "adopt", Usage: "keep the settings and data of this machine's stopped node and keeper, which were set up by hand"},
 		&cli.BoolFlag{Name: "replace", Usage: "for a join or restore on a stopped host of a fleet: set its data and settings aside, and start anew"},
 		&cli.StringFlag{Name: "root", Usage: "keep all files under `DIR`, and print the start commands instead of using systemd"},
@@ -89,6 +92,9 @@ func newHost(o *app.Options, c *cli.Context, detect func() (string, error)) (*ho
 	if err != nil {
 		return nil, err
 	}
+	if err := h.readPlace(c); err != nil {
+		return nil, err
+	}
 	if h.installed != nil {
 		return h, cmp.Or(h.identity(pushd).CheckReplaced(c.Context), h.checkSame(c))
 	}
@@ -121,6 +127,24 @@ func newHost(o *app.Options, c *cli.Context, detect func() (string, error)) (*ho
 		return h, nil
 	}
 	return h, h.checkUnused()
+}
+
+// readPlace checks --shard and --region.
+func (h *host) readPlace(c *cli.Context) error {
+	if h.region = c.String("region"); c.IsSet("region") && !hostName.MatchString(h.region) {
+		return app.Usagef("--region %.80q: use at most 63 characters (letters, digits, dots, underscores or hyphens)", h.region)
+	}
+	if h.adopting && (c.IsSet("shard") || c.IsSet("region")) {
+		return app.Usagef("an adopted node keeps its shard and its labels: leave out --shard and --region")
+	}
+	if !c.IsSet("shard") || c.String("shard") == keeperapi.MainShard {
+		return nil
+	}
+	h.shard = c.String("shard")
+	if err := keeperapi.CheckShardName(h.shard); err != nil {
+		return app.Usagef("--shard: %w", err)
+	}
+	return nil
 }
 
 func (h *host) path(elements ...string) string {
@@ -226,50 +250,48 @@ func publicKey(d identity.Dir) ([]byte, error) {
 	return pki.PublicKey(string(key))
 }
 
-// install writes the certificates and the configuration, and returns the programs to start, in order.
-func (h *host) install(e *keeperapi.Enrolled) (programs []string, err error) {
+// install writes the certificates and the configuration.
+func (h *host) install(e *keeperapi.Enrolled) (err error) {
 	config := inherit(h.nodeConfig(e), e.HostSettings, fleetSettings(e))
 	if h.adopted != nil {
 		config = h.adoptedConfig(h.nodeConfig(e))
 		if err := h.keepOriginals(); err != nil {
-			return nil, err
+			return err
 		}
 	}
-	if e.Keeper != nil {
-		programs = append(programs, keeper)
-		if err := h.installPassphrase(e.BackupPassphrase); err != nil {
-			return nil, err
-		}
-		if err := h.installProgram(keeper, e.Keeper, h.keeperConfig()); err != nil {
-			return nil, err
+	switch {
+	case e.Shadow:
+		err = durable.WriteFile(h.identity(pushd).Path(identity.TeeSecretFile), []byte(rand.Text()+rand.Text()), 0o600)
+	case e.Keeper == nil:
+		err = h.installStandby(e)
+	default:
+		if err = h.installPassphrase(e.BackupPassphrase); err == nil {
+			err = h.installProgram(keeper, e.Keeper, h.keeperConfig())
 		}
 	}
-	if e.Shadow {
-		err := durable.WriteFile(h.identity(pushd).Path(identity.TeeSecretFile), []byte(rand.Text()+rand.Text()), 0o600)
-		if err != nil {
-			return nil, err
-		}
+	if err != nil {
+		return err
 	}
 	if e.NodeSettings != "" {
 		if err := durable.WriteFile(h.identity(pushd).Path(identity.SettingsFile), []byte(e.NodeSettings), 0o600); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if e.Settings.JWTKeys != "" {
 		if err := writeConfig(h.jwtKeysFile(), e.Settings.JWTKeys); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	if err := durable.WriteFile(h.identity(pushd).Path(fleetNameFile), []byte(e.Settings.Name), 0o600); err != nil {
-		return nil, err
+		return err
 	}
 	if err := h.installProgram(pushd, &e.Node, config); err != nil {
-		return nil, err
+		return err
 	}
-	if e.Keeper == nil {
+	if e.Shadow {
 		err = os.RemoveAll(string(h.identity(keeper)))
 	}
-	return append(programs, pushd), errors.Join(err, h.readInstallation())
+	return errors.Join(err, h.readInstallation())
 }
 
 func (h *host) installProgram(program string, b *keeperapi.Bundle, config string) error {

@@ -198,8 +198,7 @@ func (h *host) found(o *app.Options, c *cli.Context) error {
 	if err := h.saveJournal(); err != nil {
 		return err
 	}
-	_, err = h.install(enrolled)
-	return err
+	return h.install(enrolled)
 }
 
 // finishInit does the steps after the files are written. Each step can be repeated.

@@ -1,12 +1,14 @@
 package setup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io/fs"
 	"net"
 	"os"
+	"slices"
 
 	"github.com/urfave/cli/v2"
 
@@ -20,12 +22,13 @@ import (
 // installation is the part of pushd.toml that identifies a host of a fleet. That file is written after all
 // others, so a host that has it only needs its programs started.
 type installation struct {
-	Name     string `toml:"node_name"`
-	Identity string `toml:"identity_dir"`
-	Socket   string `toml:"admin_socket"`
-	State    string `toml:"state_dir"`
-	Shard    string `toml:"shard"`
-	Shadow   bool   `toml:"shadow"`
+	Name     string   `toml:"node_name"`
+	Identity string   `toml:"identity_dir"`
+	Socket   string   `toml:"admin_socket"`
+	State    string   `toml:"state_dir"`
+	Shard    string   `toml:"shard"`
+	Labels   []string `toml:"labels"`
+	Shadow   bool     `toml:"shadow"`
 	API      struct {
 		Advertise string `toml:"advertise"`
 	} `toml:"api"`
@@ -61,6 +64,13 @@ func (h *host) checkSame(c *cli.Context) error {
 	if c.IsSet("address") && app.CanonicalHost(c.String("address")) != app.CanonicalHost(h.Address) {
 		return fmt.Errorf("this host is already set up with the address %s: leave out --address, or run pushctl readdress", h.Address)
 	}
+	shard := cmp.Or(h.installed.Shard, keeperapi.MainShard)
+	if c.IsSet("shard") && c.String("shard") != shard {
+		return fmt.Errorf("this host is already set up for the shard %s: leave out --shard, or remove the host and join it again", shard)
+	}
+	if c.IsSet("region") && !slices.Contains(h.installed.Labels, regionLabel+h.region) {
+		return fmt.Errorf("this host is already set up without the region %s: leave out --region, or change labels in %s", h.region, h.config(pushd))
+	}
 	return nil
 }
 
@@ -78,8 +88,10 @@ func (h *host) enrollment() (e *keeperapi.Enrolled, programs []string, err error
 	e = &keeperapi.Enrolled{Node: keeperapi.Bundle{Keepers: state.Keepers, Roots: string(roots)}, Shadow: h.installed.Shadow}
 	e.Settings.Name = string(name)
 	if exists(h.identity(keeper).Path(identity.CertFile)) {
-		e.Keeper = &e.Node
 		programs = append(programs, keeper)
+	}
+	if programs != nil && h.hasKeeper() {
+		e.Keeper = &e.Node
 	}
 	return e, append(programs, pushd), nil
 }

@@ -25,14 +25,15 @@ const enrollMax = 20 * time.Second
 func Join(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "join", Category: "fleet", Usage: "join a fleet as a host, a shadow or an operator",
-		UsageText: "pushctl join TOKEN [--name NAME] [--address HOST] [--root DIR]",
-		Description: `With a host token, the command generates this host's private keys, gets its certificates, and configures and starts a node. While the fleet has fewer than three keepers, the host also runs a keeper, a store replica and daily backups. With a shadow token, the host runs only a shadow node for "pushctl tee". With an operator token, the command only saves the fleet's address and credentials as a pushctl context for the current user.
+		UsageText: "pushctl join TOKEN [--name NAME] [--shard NAME] [--region NAME] [--root DIR] …",
+		Description: `With a host token, the command generates this host's private keys, gets its certificates, and configures and starts a node. While the fleet has fewer than three keepers, the host also runs a keeper, a store replica and daily backups. A further host is a spare, which takes over these roles when a host is removed. With a shadow token, the host runs only a shadow node for "pushctl tee". With an operator token, the command only saves the fleet's address and credentials as a pushctl context for the current user.
 
 The token contains the addresses of the keepers and identifies their CA. If TOKEN is "-", the token is read from standard input, which keeps it out of the process list. If the command is interrupted, run it again with the same token.
 
   pushctl join pf1.host.…
-  pushctl join - --name gw-4 --address gw-4.example`,
-		Flags: hostFlags(),
+  pushctl join - --name gw-4 --address gw-4.example
+  pushctl join - --shard eu-1 --region eu`,
+		Flags: append(hostFlags(), &cli.StringFlag{Name: "shard", Usage: "hold a replica of the shard `NAME` (default: main)"}),
 		Action: e.Here(1, 1, func(o *app.Options, c *cli.Context) error {
 			text := c.Args().First()
 			if text == "-" {
@@ -48,6 +49,9 @@ The token contains the addresses of the keepers and identifies their CA. If TOKE
 			}
 			if c.Bool("adopt") && (t.operator || t.shadow) {
 				return app.Usagef("--adopt needs a host token: create one with pushctl invite")
+			}
+			if (c.IsSet("shard") || c.IsSet("region")) && (t.operator || t.shadow) {
+				return app.Usagef("--shard and --region need a host token: create one with pushctl invite")
 			}
 			if t.operator {
 				return joinOperator(o, c, t)
@@ -120,7 +124,7 @@ func (h *host) join(ctx context.Context, o *app.Options, t joinToken) error {
 	if err != nil {
 		return err
 	}
-	if _, err := h.install(enrolled); err != nil {
+	if err := h.install(enrolled); err != nil {
 		return fmt.Errorf("%w; fix the problem, then repeat the command with the same token", err)
 	}
 	if enrolled.Keeper != nil && !exists(h.identity(keeper).Path(identity.PassphraseFile)) {

@@ -36,6 +36,14 @@ const (
 	stepServe   step = "serve"   // the node may become ready
 )
 
+// of returns the step for a shard; "" is the main shard.
+func (s step) of(shard string) step {
+	if shard == "" {
+		return s
+	}
+	return s + ":" + step(shard)
+}
+
 // steps are the finished steps of a restore or recovery.
 type steps []step
 

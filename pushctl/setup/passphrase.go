@@ -13,6 +13,15 @@ import (
 
 func (h *host) passphraseFile() string { return h.path("etc/pushd/backup-passphrase") }
 
+// currentPassphraseFile is the keeper's copy on a former spare, because a keeper cannot write to /etc.
+func (h *host) currentPassphraseFile() string {
+	shared := h.identity(keeper).Path(identity.PassphraseFile)
+	if info, err := os.Lstat(shared); err == nil && info.Mode().IsRegular() && !exists(h.passphraseFile()) {
+		return shared
+	}
+	return h.passphraseFile()
+}
+
 func readPassphrase(file string) (string, error) {
 	text, err := textfile.ReadRaw(file)
 	if err != nil {

@@ -42,10 +42,7 @@ func checkFirewall(ctx context.Context, t joinToken) error {
 	if t.shadow {
 		return nil
 	}
-	ports := []string{linkPort}
-	if len(t.keepers) < keeperapi.FleetKeepers {
-		ports = append(ports, replicaPort, keeperapi.RaftPort)
-	}
+	ports := []string{linkPort, replicaPort, keeperapi.RaftPort} // a spare needs them when it takes over
 	blocked := make([]string, len(t.keepers)*len(ports))
 	var tests sync.WaitGroup
 	for i := range blocked {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pki"
 	"github.com/pushfleet/pushfleet/internal/textfile"
@@ -59,6 +60,9 @@ func readdress(o *app.Options, c *cli.Context) error {
 		if err := checkOwnAddress(c.Context, address); err != nil {
 			return err
 		}
+		if h.runsElsewhere(c.Context) {
+			return fmt.Errorf("another machine runs at %s with this host's keys, so nothing was changed: if this disk is a copy, add the machine as a new host with pushctl join on a clean disk; if NAT forwards that address to this host, add --force", h.Address)
+		}
 	}
 	if err := o.MoveKeeper(old, api); err != nil {
 		return err
@@ -77,6 +81,20 @@ func readdress(o *app.Options, c *cli.Context) error {
 		return err
 	}
 	return o.Print(app.One(r, r.lines))
+}
+
+// runsElsewhere reports whether a program with this host's keys responds at the recorded address, on another machine.
+func (h *host) runsElsewhere(ctx context.Context) bool {
+	addresses, _ := net.DefaultResolver.LookupHost(ctx, h.Address) // a name that is gone leads to no machine
+	for _, address := range addresses {
+		if checkOwnAddress(ctx, address) == nil || net.ParseIP(address).IsLoopback() {
+			return false
+		}
+	}
+	nodeKey, _ := publicKey(h.identity(pushd)) // a missing key matches no server
+	keeperKey, _ := publicKey(h.identity(keeper))
+	self := keeperapi.Applicant{Name: h.Name, Address: h.Address, NodeKey: nodeKey, KeeperKey: keeperKey}
+	return len(identity.FormerRunning(ctx, []keeperapi.FormerHost{self}, keeperapi.CA{}, nil)) > 0
 }
 
 // checkOwnAddress refuses an IP address that this machine lacks. A DNS name only has to exist, because other hosts

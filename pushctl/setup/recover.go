@@ -103,7 +103,7 @@ func recoverFleet(o *app.Options, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if h.installed == nil || !exists(string(h.identity(keeper))) {
+	if !h.hasKeeper() {
 		return errors.New("this host has no keeper from pushctl init or join: use one that has, or restore a backup")
 	}
 	if cmp.Or(h.installed.Shard, keeperapi.MainShard) != keeperapi.MainShard {

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -81,6 +80,8 @@ func (h *host) openBackup(o *app.Options, c *cli.Context) (err error) {
 		return fmt.Errorf("cannot restore %s: %w; nothing was changed: use a complete backup and its passphrase", c.String("restore"), err)
 	}
 	switch {
+	case m.Format == formatWithoutCA:
+		return errors.New("this backup is from a fleet that was not created with pushctl init, so nothing was changed: start new keepers and nodes, and run pushctl restore")
 	case h.installed == nil || exists(h.identity(pushd).Path(identity.ReplacedFile)):
 	case h.journal.Restore.isOf(m) && h.journal.restoring():
 		h.backup = m
@@ -136,6 +137,7 @@ func (h *host) oldHostsRunning(ctx context.Context) []string {
 // foundFromBackup gives a new fleet the identity of the old one, and unpacks the old host's files.
 func (h *host) foundFromBackup(f *keeperapi.Founding, drill bool, now time.Time) error {
 	f.Settings, f.Former = h.backup.Fleet.Settings, h.backup.Fleet.Hosts
+	h.region = cmp.Or(h.region, h.backup.Regions[""])
 	if keys := h.backup.Files[filepath.Base(h.jwtKeysFile())]; keys != nil { // the operator may have edited them
 		f.Settings.JWTKeys = string(keys)
 	}
@@ -170,11 +172,15 @@ func (h *host) restore(o *app.Options, c *cli.Context) error {
 	if err == nil {
 		err = h.once(&r.Done, stepKeepers, func() error { return h.restoreKeepers(c.Context, o) })
 	}
+	var joins []string
 	if err == nil && h.backup.HasStore {
-		err = h.once(&r.Done, stepStore, func() error { return h.restoreStore(c.Context, o, c.String("restore")) })
+		joins, err = h.restoreShards(c.Context, o, c.String("restore"))
 	}
 	if err == nil && !r.Drill {
 		err = h.supersede(c.Context, o)
+	}
+	if err == nil && len(joins) > 0 {
+		return missingShards(joins)
 	}
 	if err == nil {
 		err = h.once(&r.Done, stepServe, h.endRestoring)
@@ -186,14 +192,30 @@ func (h *host) restore(o *app.Options, c *cli.Context) error {
 		return fmt.Errorf("the restore has not finished: %w; correct that, and repeat this command", err)
 	}
 	fmt.Fprintf(o.Err, "restored the backup of %s; later messages and changes are missing\n", h.backup.Fleet.Backup.At.Go().UTC().Format(time.RFC3339))
+	var tokens []string
+	for _, t := range h.backup.Fleet.Tokens {
+		tokens = append(tokens, t.Name)
+	}
+	fmt.Fprintln(o.Err, revivalWarning(tokens))
 	old, _ := configitem.ParseValues(h.backup.Files["pushd.toml"]) // pushctl backup has parsed it
 	now, _ := h.readValues(pushd)
 	fleet, _ := configitem.ParseValues([]byte(h.backup.Fleet.NodeSettings))
-	maps.DeleteFunc(old, func(key string, _ any) bool { return now[key] != nil || fleet[key] != nil || key == "keeper" })
+	maps.DeleteFunc(old, func(key string, _ any) bool {
+		return now[key] != nil || fleet[key] != nil || key == "keeper" || key == "shard"
+	})
 	if len(old) > 0 {
 		fmt.Fprintf(o.Err, "the old host also set %s: copy what you need from %s\n", strings.Join(slices.Sorted(maps.Keys(old)), ", "), h.restoredDir())
 	}
 	return nil
+}
+
+// revivalWarning says what a restore brings back. tokens are the API tokens that the backup makes valid.
+func revivalWarning(tokens []string) string {
+	text := "warning: users that were erased after the backup have their data again, so repeat pushctl erase for them"
+	if len(tokens) == 0 {
+		return text
+	}
+	return table.Safe(text + "; these API tokens are valid again, so revoke any that you had revoked since: " + strings.Join(tokens, ", "))
 }
 
 // awaitStore returns when the node has noticed that the pause for the restore has ended.
@@ -220,6 +242,10 @@ func (h *host) startAndAwait(ctx context.Context, program string, ready func() b
 			return err
 		}
 	}
+	return await(ctx, program, ready)
+}
+
+func await(ctx context.Context, program string, ready func() bool) error {
 	ctx, cancel := context.WithTimeout(ctx, readyMax)
 	defer cancel()
 	for !ready() {
@@ -232,20 +258,33 @@ func (h *host) startAndAwait(ctx context.Context, program string, ready func() b
 	return nil
 }
 
+// restoreKeepers uploads the configuration first, because the backup's values refer to it.
+func (m *manifest) restoreKeepers(ctx context.Context, f *app.Fleet, ask keeperapi.Ask) (*keeperapi.Answer, error) {
+	for _, d := range m.Fleet.Documents {
+		if ask.DryRun {
+			break
+		}
+		if _, err := f.PutDocument(ctx, keeperapi.DocumentRequest{Document: d}); err != nil {
+			return nil, err
+		}
+	}
+	ask.WaitMS = keeperapi.WaitMaxMS
+	answer, err := f.Restore(ctx, keeperapi.RestoreRequest{Backup: m.Fleet.Backup, Ask: ask})
+	if err != nil {
+		return nil, err
+	}
+	for _, r := range answer.SkippedItems {
+		fmt.Fprintln(f.Err, table.Safe(r.Knob+" is not restored: "+r.Reason))
+	}
+	return answer, nil
+}
+
 func (h *host) restoreKeepers(ctx context.Context, o *app.Options) error {
 	f, old := h.localFleet(o), &h.backup.Fleet
 	defer f.Close()
-	for _, d := range old.Documents {
-		if _, err := f.PutDocument(ctx, keeperapi.DocumentRequest{Document: d}); err != nil {
-			return err
-		}
-	}
-	answer, err := f.Restore(ctx, keeperapi.RestoreRequest{Backup: old.Backup, Ask: keeperapi.Ask{Why: "pushctl init --restore", WaitMS: keeperapi.WaitMaxMS}})
+	_, err := h.backup.restoreKeepers(ctx, f, keeperapi.Ask{Why: "pushctl init --restore"})
 	if err != nil {
 		return err
-	}
-	for _, r := range answer.SkippedItems {
-		fmt.Fprintln(o.Err, table.Safe(r.Knob+" is not restored: "+r.Reason))
 	}
 	for _, t := range old.Tokens {
 		if t.Name == keeperapi.HostAdmin(h.Name) { // the new context's token has taken this name
@@ -253,26 +292,5 @@ func (h *host) restoreKeepers(ctx context.Context, o *app.Options) error {
 			_, err = f.SetToken(ctx, keeperapi.TokenRequest{TokenSet: set})
 		}
 	}
-	return err
-}
-
-func (h *host) restoreStore(ctx context.Context, o *app.Options, file string) error {
-	node, progress := h.localNode(o), app.Progress{Options: o}
-	defer node.Close()
-	done := &h.journal.Restore.Done
-	err := h.startAndAwait(ctx, pushd, func() bool {
-		s, err := node.Stats(ctx)
-		return err == nil && s.Follow.Connected && s.Inbox != nil && (s.Inbox.Ready || done.has(stepUpload))
-	})
-	if err == nil {
-		err = h.record(done, stepUpload)
-	}
-	if err != nil {
-		return err
-	}
-	_, err = readArchive(file, h.passphrase, func(_ *manifest, store io.Reader) error {
-		_, err := node.RestoreStore(ctx, "", io.NopCloser(store), func(s pushdapi.RestoreStep) { progress.Tell(table.RestoreStep(s)) })
-		return err
-	})
 	return err
 }

@@ -79,13 +79,17 @@ type hostResult struct {
 
 	Backups    string `json:"backups,omitempty"` // the timer's directory
 	Passphrase string `json:"passphrase_file,omitempty"`
+
+	Spare bool   `json:"spare,omitempty" added:"6"` // its keeper is on standby
+	Shard string `json:"shard,omitempty" added:"6"`
 }
 
 func (r *hostResult) lines() []string {
 	runs := "a node"
-	if r.Keeper && r.Keepers == keeperapi.FleetKeepers-1 {
+	switch {
+	case r.Keeper && (r.Keepers == keeperapi.FleetKeepers-1 || r.Shard != ""):
 		runs = "a node and a keeper"
-	} else if r.Keeper {
+	case r.Keeper:
 		runs = "a node, a keeper and a store replica"
 	}
 	fleet := "fleet"
@@ -93,7 +97,12 @@ func (r *hostResult) lines() []string {
 		fleet += " " + r.Fleet
 	}
 	lines := []string{fmt.Sprintf("%s (%s) is in the %s, with %s", r.Name, r.Address, fleet, runs)}
-	if r.Keepers < keeperapi.FleetKeepers {
+	switch {
+	case r.Shard != "":
+		lines = append(lines, "it serves the shard "+r.Shard+", which has one copy until it has three hosts; add a new shard with pushctl shards add "+r.Shard)
+	case r.Spare:
+		lines = append(lines, "it is a spare, and takes over a keeper or a store replica when the fleet lacks one")
+	case r.Keepers < keeperapi.FleetKeepers:
 		lines = append(lines, fmt.Sprintf("stored messages have one copy until the fleet has %d hosts; it has %d", keeperapi.FleetKeepers, r.Keepers))
 	}
 	if r.Shadow {
@@ -115,6 +124,7 @@ func (r *hostResult) lines() []string {
 // start starts the programs with systemd, and waits until they work. With a root it only lists the commands.
 func (h *host) start(ctx context.Context, o *app.Options, e *keeperapi.Enrolled, programs []string) (*hostResult, error) {
 	r := &hostResult{Fleet: e.Settings.Name, Name: h.Name, Address: h.Address, Keeper: e.Keeper != nil, Shadow: e.Shadow, Keepers: len(e.Node.Keepers)}
+	r.Spare, r.Shard = h.identity(keeper).OnStandby(), h.installed.Shard
 	progress := app.Progress{Options: o}
 	for _, program := range programs {
 		if h.root != "" {
@@ -149,7 +159,7 @@ func (h *host) start(ctx context.Context, o *app.Options, e *keeperapi.Enrolled,
 }
 
 func (h *host) runs(program string) bool {
-	if program == keeper {
+	if program == keeper && (h.installed == nil || !h.identity(keeper).OnStandby()) { // on standby, it has no socket
 		return listens(h.keeperSocket())
 	}
 	return listens(cmp.Or(h.installed.Socket, h.adminSocket()))
@@ -188,11 +198,13 @@ func (h *host) waitsFor(ctx context.Context, r *hostResult) string {
 	case hasProblem(s, "link_down") && !h.adopting:
 		return "links to the other nodes" + needsPort(linkPort)
 	case h.adopting && s.Inbox != nil && !hasSingleStore(s.Inbox): // the other replicas may not be adopted yet
+	case r.Shard != "": // pushctl shards add or a restore waits for the shard
 	case r.Keepers >= keeperapi.FleetKeepers && awaitsReplicas(s.Inbox):
 		return "three replicas of the store" + needsPort(replicaPort)
 	case s.Inbox != nil && !s.Inbox.Ready && (len(s.Inbox.Stores) != 2 || hasSingleStore(s.Inbox)): // two new replicas need a third
 		return "the store" + firstProblem(s)
-	case !r.Keeper:
+	}
+	if !r.Keeper {
 		return ""
 	}
 	member := keeperapi.NewClient([]string{h.keeperSocket()}, keeperapi.ClientOptions{})

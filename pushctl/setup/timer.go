@@ -19,7 +19,8 @@ import (
 const (
 	backupTimer     = "pushfleet-backup.timer"
 	backupTimerUnit = "/lib/systemd/system/" + backupTimer
-	backupName      = "fleet-20060102T150405Z.age" // a time layout
+	backupTimerLink = "/etc/systemd/system/timers.target.wants/" + backupTimer // while it is enabled
+	backupName      = "fleet-20060102T150405Z.age"                             // a time layout
 )
 
 func (h *host) backupDir() string { return h.path("var/backups/pushfleet") }
@@ -30,6 +31,9 @@ func backupsLine(dir, passphraseFile string) string {
 
 // scheduleBackups creates a passphrase unless the host has one, and starts the package's timer.
 func (h *host) scheduleBackups(ctx context.Context, r *hostResult) error {
+	if r.Spare && h.root == "" && exists(backupTimerUnit) { // the service does nothing until the host has a keeper
+		return enableBackups(ctx)
+	}
 	if !r.Keeper {
 		return nil
 	}
@@ -40,11 +44,22 @@ func (h *host) scheduleBackups(ctx context.Context, r *hostResult) error {
 	if h.root != "" || !exists(backupTimerUnit) {
 		return nil
 	}
-	out, err := exec.CommandContext(ctx, "systemctl", "enable", "--now", backupTimer).CombinedOutput()
-	if err != nil {
-		return fmt.Errorf("cannot start %s: %w: %s; correct that, and repeat this command", backupTimer, err, out)
+	if err := enableBackups(ctx); err != nil {
+		return err
 	}
 	r.Backups, r.Passphrase = h.backupDir(), h.passphraseFile()
+	return h.markScheduled()
+}
+
+func enableBackups(ctx context.Context) error {
+	if out, err := exec.CommandContext(ctx, "systemctl", "enable", "--now", backupTimer).CombinedOutput(); err != nil {
+		return fmt.Errorf("cannot start %s: %w: %s; correct that, and repeat this command", backupTimer, err, out)
+	}
+	return nil
+}
+
+// markScheduled makes the node expect daily backups.
+func (h *host) markScheduled() error {
 	if exists(filepath.Join(h.nodeState(), pushdapi.BackupScheduledFile)) {
 		return nil
 	}

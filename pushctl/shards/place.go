@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -25,12 +26,49 @@ type placed struct {
 	Region  string             `json:"region,omitempty"`
 	Copied  storebackup.Counts `json:"copied"`
 	Seconds float64            `json:"seconds"` // of the move
+
+	DryRun bool `json:"dry_run,omitempty" added:"6"`
+	// Final has what a finished move makes impossible for good. It is empty if the prefix was already placed.
+	Final []string `json:"final,omitempty" added:"6"`
+}
+
+// finalEffects returns the value of placed.Final.
+func finalEffects(c keeperapi.PlacementChange) []string {
+	final := []string{fmt.Sprintf("%q can never move again or change its region, and no prefix that overlaps it can be placed", c.Prefix)}
+	if c.Shard == "" {
+		return final
+	}
+	return append(final,
+		fmt.Sprintf("users with the prefix %q cannot follow groups of other shards or resume their stored messages, and the same holds for other users and its groups", c.Prefix),
+		"its stored messages always need the shard "+c.Shard+", which cannot be removed; a restore needs a host for it")
+}
+
+func (p *placed) finalLines() (lines []string) {
+	for _, effect := range p.Final {
+		lines = append(lines, table.Safe("for good: "+effect))
+	}
+	return lines
+}
+
+func (p *placed) lines() []string {
+	where := "the shard " + p.Shard
+	if p.Region != "" {
+		where += " and the region " + p.Region
+	}
+	switch {
+	case p.DryRun && p.Final == nil:
+		return []string{table.Safe(fmt.Sprintf("%q is already in %s", p.Prefix, where))}
+	case p.DryRun:
+		return slices.Concat([]string{table.Safe(fmt.Sprintf("%q would move to %s", p.Prefix, where))}, p.finalLines(), []string{"nothing was changed"})
+	}
+	return []string{table.Safe(fmt.Sprintf("%q is in %s", p.Prefix, where)), fmt.Sprintf("copied %s, %s and the follows of %s in %s", units.Plural(p.Copied.Messages, "message"),
+		units.Plural(p.Copied.Acks, "acknowledgement"), units.Plural(p.Copied.Follows, "user"), units.Seconds(p.Seconds))}
 }
 
 func placeCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "place", Usage: "move users and groups to a shard or region, by name prefix",
-		UsageText: "pushctl shards place PREFIX [--shard NAME] [--region NAME]",
+		UsageText: "pushctl shards place PREFIX [--shard NAME] [--region NAME] [--dry-run]",
 		Description: `This command moves all users and groups whose names start with PREFIX. It copies their stored messages, acknowledgements and durable group subscriptions to the shard. During the move, new messages that need to be stored for them are delayed. Each affected client receives a "gap" frame, which warns it that it may have missed messages. The node then sends the client all messages that it has not yet acknowledged.
 
 With --region, the nodes of that region also route the messages for these users and groups. To move a whole application, use its name followed by a colon as the prefix. A finished move cannot be undone. If a move is interrupted, you can run the command again. This command requires the admin role.
@@ -40,23 +78,17 @@ With --region, the nodes of that region also route the messages for these users 
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "shard", Usage: "store the prefix's messages in the shard `NAME` (default: the region's shard)"},
 			&cli.StringFlag{Name: "region", Usage: "pin the prefix to the nodes with the label region=`NAME`"},
+			&cli.BoolFlag{Name: "dry-run", Usage: "check the move and show what it makes impossible for good, but change nothing"},
 		},
 		Action: withNodes(e, func(f *app.Fleet, c *cli.Context) error {
 			if c.String("shard") == "" && c.String("region") == "" {
 				return app.Usagef("shards place: give --shard, --region or both")
 			}
-			p, err := place(c.Context, f, keeperapi.PlacementChange{Prefix: c.Args().First(), Shard: c.String("shard"), Region: c.String("region")})
+			p, err := place(c.Context, f, keeperapi.PlacementChange{Prefix: c.Args().First(), Shard: c.String("shard"), Region: c.String("region")}, c.Bool("dry-run"))
 			if err != nil {
 				return err
 			}
-			return f.Print(app.One(p, func() []string {
-				where := "the shard " + p.Shard
-				if p.Region != "" {
-					where += " and the region " + p.Region
-				}
-				return []string{table.Safe(fmt.Sprintf("%q is in %s", p.Prefix, where)), fmt.Sprintf("copied %s, %s and the follows of %s in %s", units.Plural(p.Copied.Messages, "message"),
-					units.Plural(p.Copied.Acks, "acknowledgement"), units.Plural(p.Copied.Follows, "user"), units.Seconds(p.Seconds))}
-			}))
+			return f.Print(app.One(p, p.lines))
 		}),
 	}
 }
@@ -82,7 +114,7 @@ func chooseShard(s *keeperapi.PlacementStatus, name, region string) (string, err
 	return "", app.Usagef("the region %s has %d shards: choose one with --shard", table.Safe(region), len(there))
 }
 
-func place(ctx context.Context, f *app.Fleet, change keeperapi.PlacementChange) (*placed, error) {
+func place(ctx context.Context, f *app.Fleet, change keeperapi.PlacementChange, dryRun bool) (*placed, error) {
 	s, err := confirmed(ctx, f)
 	if err == nil {
 		change.Shard, err = chooseShard(s, change.Shard, change.Region)
@@ -90,7 +122,7 @@ func place(ctx context.Context, f *app.Fleet, change keeperapi.PlacementChange) 
 	if err != nil {
 		return nil, err
 	}
-	p := &placed{Prefix: change.Prefix, Shard: cmp.Or(change.Shard, keeperapi.MainShard), Region: change.Region}
+	p := &placed{Prefix: change.Prefix, Shard: cmp.Or(change.Shard, keeperapi.MainShard), Region: change.Region, DryRun: dryRun}
 	rule := s.Rule(change.Prefix)
 	repeated := rule != nil && rule.Prefix == change.Prefix && rule.Shard == change.Shard && rule.Region == change.Region
 	if repeated && !rule.Moving {
@@ -102,14 +134,22 @@ func place(ctx context.Context, f *app.Fleet, change keeperapi.PlacementChange) 
 			return nil, err
 		}
 	}
+	change.Action, change.Revision = keeperapi.PlaceBegin, s.Revision
+	if p.Final = finalEffects(change); dryRun {
+		_, invalid := s.With(&change, 0)
+		if no := cmp.Or(invalid, s.Check(&change)); no != nil && !repeated {
+			return nil, no
+		}
+		return p, nil
+	}
 	begin := time.Now()
-	if change.Revision = s.Revision; !repeated {
-		change.Action = keeperapi.PlaceBegin
+	if !repeated {
 		if err := f.ChangePlacement(ctx, change); err != nil {
 			return nil, err
 		}
 		change.Revision++
 	}
+	fmt.Fprintln(f.Err, strings.Join(p.finalLines(), "\n"))
 	if err := finish(ctx, f, node, change, p); err != nil {
 		undo, cancel := context.WithTimeout(context.WithoutCancel(ctx), 10*time.Second)
 		defer cancel()

@@ -90,7 +90,7 @@ func nodesOf(s *keeperapi.PlacementStatus, shard string) (nodes, regions []strin
 func addCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "add", Usage: "add a shard to the message store", UsageText: "pushctl shards add NAME",
-		Description: `Before you run this command, start three nodes with "--shard NAME --inbox 3", or one node with "--shard NAME --inbox 1". The shard stays empty until you assign a name prefix to it with "pushctl shards place". A shard cannot be removed. This command requires the admin role.
+		Description: `Before you run this command, add one or three hosts with "pushctl join --shard NAME". In a fleet that was set up by hand, start three nodes with "--shard NAME --inbox 3", or one with "--inbox 1". The shard stays empty until you assign a name prefix to it with "pushctl shards place". A shard cannot be removed. This command requires the admin role.
 
   pushctl shards add eu-1`,
 		Action: withNodes(e, func(f *app.Fleet, c *cli.Context) error {

@@ -17,7 +17,7 @@ func Store(e *app.Env) *cli.Command {
 		UsageText: "pushctl store [-w [SECONDS]]\npushctl store COMMAND",
 		Description: `The BEHIND column shows how many log entries a replica lags behind. The WRITE P99 column shows the 99th percentile latency of the node's own writes in the last 10 to 20 s. The FSYNC column shows how long the node's latest test write to disk took. The exit code is 1 if the store has a problem, and 3 if its replicas cannot be checked.
 
-The last three commands are for fleets that were set up by hand or have shards. Other fleets use "pushctl nodes remove", "pushctl backup" and "pushctl init --restore".
+The last three commands work on the store alone. For a whole fleet, use "pushctl nodes remove" and "pushctl backup".
 
   pushctl store
   pushctl store -o json | jq .in_sync`,

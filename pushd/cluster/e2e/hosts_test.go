@@ -157,7 +157,10 @@ type storing struct {
 	confirmed []string // users
 }
 
-func startStoring(t *testing.T, n *node) *storing {
+func startStoring(t *testing.T, n *node) *storing { return startStoringAs(t, n, "") }
+
+// startStoringAs gives the users a prefix.
+func startStoringAs(t *testing.T, n *node, prefix string) *storing {
 	s, done := &storing{t: t}, make(chan struct{})
 	var sending sync.WaitGroup
 	sending.Go(func() {
@@ -167,7 +170,7 @@ func startStoring(t *testing.T, n *node) *storing {
 				return
 			case <-time.After(20 * time.Millisecond):
 			}
-			user := fmt.Sprint("user-", i)
+			user := fmt.Sprint(prefix, "user-", i)
 			if r, err := n.api.Send(t.Context(), pushdapi.Send{User: user, Class: "stored", Data: []byte("1")}); err == nil && r.Pending == 0 {
 				s.mu.Lock()
 				s.confirmed = append(s.confirmed, user)

@@ -1,0 +1,236 @@
+//go:build long
+
+package e2e
+
+import (
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
+)
+
+func rolesFlags() []string {
+	return []string{"--knob", "inbox.bytes_max=64MB", "--knob", "drain.window=0s"}
+}
+
+// succeeds repeats pushctl until it succeeds, and returns its output.
+func (j *joined) succeeds(args ...string) (out string) {
+	j.t.Helper()
+	testlan.Eventually(j.t, "pushctl "+strings.Join(args, " ")+" succeeds", func() bool {
+		var err error
+		out, err = j.try("", args...)
+		return err == nil
+	})
+	return out
+}
+
+// TestReplaceAllHostsByAddingFirst has a spare take over from each running host.
+func TestReplaceAllHostsByAddingFirst(t *testing.T) {
+	replaceAllHosts(t, func(j *joined, old *node, host string) *node {
+		fresh := j.setUp(host, "join", j.invite())
+		j.says("spare: "+host, "status", "-o", "json")
+		j.removes(old.id, "moved its keeper to "+host)
+		j.powerOff(old)
+		return fresh
+	})
+}
+
+// TestReplaceAllHostsByRemovingFirst goes through two hosts each time.
+func TestReplaceAllHostsByRemovingFirst(t *testing.T) {
+	replaceAllHosts(t, func(j *joined, old *node, host string) *node {
+		j.removes(old.id, "from 3 copies to 2")
+		j.powerOff(old)
+		j.says("no loss of a host is safe", "status", "-o", "json")
+		return j.setUp(host, "join", j.invite())
+	})
+}
+
+// TestReplaceAllHostsAfterTheyDie has a spare take over from each host that is already lost.
+func TestReplaceAllHostsAfterTheyDie(t *testing.T) {
+	replaceAllHosts(t, func(j *joined, old *node, host string) *node {
+		fresh := j.setUp(host, "join", j.invite())
+		j.says("spare: "+host, "status", "-o", "json")
+		j.powerOff(old)
+		j.removes(old.id, "moves to "+host)
+		return fresh
+	})
+}
+
+// replaceAllHosts replaces three hosts one by one under stored traffic, and then lets each new host fail in turn.
+func replaceAllHosts(t *testing.T, replace func(j *joined, old *node, host string) *node) {
+	j := startJoined(t, rolesFlags())
+	operator := j.do("", "invite", "--operator", "admin")
+	j.config = "operator" // the removal of n1 revokes the token of init
+	j.do("", "join", operator)
+	j.lan.Host("n5")
+	j.lan.Host("n6")
+	var all []*storing
+	during := func(i int, change func()) {
+		traffic := startStoringAs(t, j.nodes[(i+1)%3], string(rune('a'+len(all))))
+		traffic.advance("three hosts")
+		change()
+		j.voters()
+		j.says("the loss of any one host", "status", "-o", "json")
+		traffic.advance("three hosts again")
+		traffic.stop()
+		all = append(all, traffic)
+	}
+	for i, host := range []string{"n4", "n5", "n6"} {
+		during(i, func() { j.nodes[i] = replace(j, j.nodes[i], host) })
+	}
+	for i, n := range j.nodes {
+		during(i, func() {
+			j.powerOff(n)
+			testlan.Eventually(t, "a message is stored without "+n.id, func() bool { return stores(t, j.nodes[(i+2)%3], n.id) })
+			j.invite() // the keepers commit
+			j.boot(n, n.id)
+		})
+	}
+	for _, traffic := range all {
+		traffic.check(j.nodes[0])
+	}
+	j.do("n6", "backup", "--root", j.nodes[2].state) // with the fleet's passphrase, which a spare gets with its keeper
+}
+
+// TestCopiedDisk boots a copy of a running host, gives the copy another address, and then reuses the host's name.
+func TestCopiedDisk(t *testing.T) {
+	j := startJoined(t, rolesFlags())
+	original, root := j.nodes[2], j.home+"/copy"
+	j.powerOff(original)
+	script := `cp -a "$0" "$1"; sed -i "s|$0|$1|" "$1"/etc/*/*.toml; rm -f "$1"/run/*/*.sock`
+	if out, err := exec.Command("sh", "-ec", script, original.state, root).CombinedOutput(); err != nil {
+		t.Fatal(err, string(out))
+	}
+	j.boot(original, "n3")
+	j.voters()
+	address := j.lan.Addr("n4")
+	j.refused("with this host's keys", "n4", "readdress", address, "--root", root)
+	j.do("n4", "readdress", address, "--root", root, "--force")
+	clone := j.bootRoot("n4", root)
+	refused := func() bool { return clone.proc.Logged("is connected from") && j.keepers[clone].Logged("is running at") }
+	testlan.Eventually(t, "the node and the keeper of the copy are refused", refused)
+	traffic := startStoring(t, original)
+	for _, leader := range []string{"n2", "n3", "n1", "n2"} { // the original loses its session each time
+		j.succeeds("keeper", "transfer", leader)
+		traffic.advance("the leader " + leader)
+	}
+	if s := clone.stats(); s == nil || s.Ready() || s.Follow.Connected {
+		t.Errorf("the copy is in the fleet: %+v", s)
+	}
+	for _, list := range [][]string{{"trust"}, {"keeper", "status"}, {"nodes"}} {
+		if out := j.succeeds(append(list, "-o", "json")...); strings.Contains(out, address) {
+			t.Errorf("pushctl %s has the address of the copy: %s", list, out)
+		}
+	}
+	traffic.stop()
+	j.powerOff(clone)
+
+	j.powerOff(original)
+	j.removes("n3", "from 3 copies to 2")
+	j.setUp("n4", "join", j.invite(), "--name", "n3")
+	j.voters()
+	j.boot(original, "n3")
+	j.stopsAsRemoved(original)
+	traffic.check(j.nodes[0])
+}
+
+// TestRestoreOfTwoRegions follows the guide on shards, loses all hosts, and runs only the commands that the restore prints.
+func TestRestoreOfTwoRegions(t *testing.T) {
+	j := newJoined(t, rolesFlags())
+	us := j.setUp("n1", "init", "--region", "us")
+	eu := j.setUp("n2", "join", j.invite(), "--shard", "eu-1", "--region", "eu")
+	j.succeeds("shards", "add", "eu-1")
+	j.refused("no node is in the region", "", "shards", "place", "eu:", "--shard", "eu-1", "--region", "asia", "--dry-run")
+	if out := j.do("", "shards", "place", "eu:", "--region", "eu", "--dry-run"); !strings.Contains(out, "can never move again") || strings.Contains(j.do("", "shards"), "eu:") {
+		t.Errorf("the dry run says %q, or has placed the prefix", out)
+	}
+	j.do("", "shards", "place", "eu:", "--region", "eu")
+	j.do("", "shards", "place", "us:", "--region", "us")
+	j.do("", "keeper", "tokens", "add", "backend", "--role", "publish")
+	var all []*storing
+	for _, prefix := range []string{"eu:", "us:", ""} {
+		traffic := startStoringAs(t, us, prefix)
+		traffic.advance("the prefix " + prefix)
+		traffic.stop()
+		all = append(all, traffic)
+	}
+	file, root := j.home+"/fleet.age", j.home+"/restored"
+	j.do("n2", "backup", file, "--root", eu.state)
+	j.powerOff(us)
+	j.powerOff(eu)
+
+	restore := []string{"init", "--name", "n3", "--root", root, "--restore", file, "--passphrase-file", us.state + "/etc/pushd/backup-passphrase"}
+	j.refused("start these programs", "n3", restore...)
+	first := j.bootRoot("n3", root)
+	var join []string
+	testlan.Eventually(t, "the restore prints a command for the shard", func() bool {
+		out, _ := j.try("n3", restore...)
+		join = strings.Fields(regexp.MustCompile(`join pf1.*`).FindString(out))
+		return len(join) > 0
+	})
+	if s := first.stats(); s == nil || s.Ready() || !slices.Equal(join[2:], []string{"--shard", "eu-1", "--region", "eu"}) {
+		t.Errorf("the restore prints %v, or its host is ready without the shard", join[2:])
+	}
+	second := j.setUp("n4", join...)
+	testlan.Eventually(t, "the restore finishes", func() bool {
+		out, err := j.try("n3", restore...)
+		t.Log(out)
+		return err == nil
+	})
+	for _, traffic := range all {
+		traffic.check(second)
+	}
+	if out := j.do("", "shards"); !regexp.MustCompile(`(?s)main +us +n3.*eu-1 +eu +n4`).MatchString(out) {
+		t.Errorf("the shards are\n%s", out)
+	}
+
+	j.lan.Host("n5")
+	j.lan.Host("n6")
+	for _, host := range []string{"n5", "n6"} {
+		j.setUp(host, "join", j.invite(), "--shard", "eu-1", "--region", "eu")
+	}
+	j.says("4 of 4 replicas in sync", "status", "-o", "json")
+	all[0].check(second)
+}
+
+// TestRestoreIntoRunningFleet backs up a fleet that was set up by hand, and restores its tokens and its lost store.
+func TestRestoreIntoRunningFleet(t *testing.T) {
+	f := startStores(t)
+	run := func(says string, args ...string) {
+		f.pushctl(says, append([]string{"--keeper", f.keepers.Configs[0].Socket}, args...)...)
+	}
+	dir := t.TempDir()
+	file, passphrase := filepath.Join(dir, "fleet.age"), filepath.Join(dir, "passphrase")
+	if err := os.WriteFile(passphrase, []byte("sixteen bytes or more"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	traffic := startStoring(t, f.nodes[3])
+	traffic.advance("three replicas")
+	traffic.stop()
+	run("", "keeper", "tokens", "add", "revoked", "--role", "read")
+	run("written", "backup", file, "--passphrase-file", passphrase)
+	run("", "keeper", "tokens", "remove", "revoked")
+	for _, n := range f.nodes[:3] {
+		n.proc.Kill()
+		if err := os.RemoveAll(filepath.Join(n.state, "inbox")); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for _, n := range f.nodes[:3] {
+		n.run()
+	}
+	testlan.Eventually(t, "an empty store works", func() bool {
+		r, err := f.nodes[0].api.Send(t.Context(), pushdapi.Send{User: "erin", Class: "stored", Data: []byte("1")})
+		return err == nil && r.Stored == 1
+	})
+	run("since: revoked", "restore", file, "--passphrase-file", passphrase, "--dry-run")
+	run("restored the backup", "restore", file, "--passphrase-file", passphrase)
+	run("revoked", "keeper", "tokens")
+	traffic.check(f.nodes[3])
+}
