@@ -130,6 +130,8 @@ var notRun = map[string]string{
 	"make package":            "installs into the system; systemd/e2e does that in a container",
 	"make image  ":            "needs podman and the image; systemd/e2e runs the image",
 	"make image chart":        "needs a registry and a cluster; scripts/bench-kubernetes.sh installs the chart",
+	"kubectl create secret":   "needs a cluster; examples/kubernetes/e2e runs the CronJob's pod",
+	"helm upgrade push":       "needs a cluster; examples/kubernetes/e2e runs the CronJob's pod",
 	"kubectl scale":           "needs a cluster; scripts/bench-kubernetes.sh scales the fleet",
 	"echo 'OPTIONS=":          "needs systemd; systemd/e2e runs the exporter's unit in a container",
 	"python3 -m http.server":  "only serves the page, which clients/js opens in a browser",

@@ -39,6 +39,14 @@ keeper:
   tolerations: []
   priorityClassName: ""
 
+backup:
+  schedule: "" # such as "17 3 * * *"; needs the Secret RELEASE-backup with the key passphrase
+  keep: 7
+  storage: 40Gi # of the claim RELEASE-backup, which outlives the release
+  storageClass: ""
+  existingClaim: "" # use this claim instead, such as one on storage outside the cluster
+  restoreFile: "" # a file on that claim; adds the suspended CronJob RELEASE-restore
+
 clients:
   jwtKeys: "" # https:// URL of your key set; the default is the HS256 secret in RELEASE-clients
   jwtAudience: ""

@@ -65,6 +65,10 @@ type object struct {
 			Metadata struct{ Labels labels }
 			Spec     pod
 		}
+		Suspend     bool
+		JobTemplate struct {
+			Spec struct{ Template struct{ Spec pod } }
+		}
 		Ports   []struct{ Name string }
 		Ingress []struct {
 			Ports []struct{ Port int }

@@ -27,7 +27,7 @@ type kubelet struct {
 
 // TestPodsFormAFleet runs the chart's commands, probes and hooks with the chart's Secrets.
 func TestPodsFormAFleet(t *testing.T) {
-	k := &kubelet{t: t, objects: render(t, "--set=pushd.replicas=4"), lan: testlan.New(t), dir: testlan.ShortDir(t), pods: map[string]pod{}}
+	k := &kubelet{t: t, objects: render(t, "--set=pushd.replicas=4,backup.schedule=@daily,backup.restoreFile=fleet.age"), lan: testlan.New(t), dir: testlan.ShortDir(t), pods: map[string]pod{}}
 	hosts := "127.0.0.1 localhost\n"
 	for _, o := range k.objects {
 		for i := range o.Spec.Replicas {
@@ -73,8 +73,33 @@ func TestPodsFormAFleet(t *testing.T) {
 	if err := client.Wait(); err != nil || !strings.Contains(got.String(), "over the fleet") {
 		t.Errorf("the client got %q, %v", got.String(), err)
 	}
+	k.backsUpAndRestores()
 	if out, err := k.exec("p-pushd-0", append(node.Lifecycle.PreStop.Exec.Command, "--delay=1ms")...).CombinedOutput(); err != nil {
 		t.Errorf("preStop: %v\n%s", err, out)
+	}
+}
+
+// backsUpAndRestores runs the pods of both CronJobs, and erases a user between them.
+func (k *kubelet) backsUpAndRestores() {
+	job := func(name, want string, more ...string) {
+		k.t.Helper()
+		k.pods[name] = k.objects["CronJob/"+name].Spec.JobTemplate.Spec.Template.Spec
+		c := k.pods[name].Containers[0]
+		k.lan.Host(name)
+		k.mount(name, c)
+		k.write(k.expand(name, "/etc/pushfleet/backup/passphrase"), "sixteen bytes or more")
+		k.says(name, want, slices.Concat(c.Command, c.Args, more)...)
+	}
+	k.says("p-keeper-0", "stored", "pushctl", "send", "bob", "from the backup", "--class=stored")
+	k.write(filepath.Join(k.dir, "backups", "fleet.age"), "")
+	job("p-backup", "written", "/var/backups/pushfleet/fleet.age")
+	if out, err := k.exec("p-keeper-0", "pushctl", "erase", "bob").CombinedOutput(); err != nil {
+		k.t.Fatalf("erase: %v\n%s", err, out)
+	}
+	job("p-restore", "restored the backup")
+	k.says("p-keeper-0", "bob", "pushctl", "inbox")
+	if !k.objects["CronJob/p-backup"].Spec.Suspend || !k.objects["CronJob/p-restore"].Spec.Suspend {
+		k.t.Error("a CronJob runs by itself although a restore is prepared")
 	}
 }
 
@@ -91,7 +116,8 @@ func (k *kubelet) write(file, text string) {
 // expand replaces the variables and the paths in a pod's argument or file.
 func (k *kubelet) expand(pod, text string) string {
 	root := filepath.Join(k.dir, pod)
-	return strings.NewReplacer("$(POD)", pod, "$(POD_IP)", k.lan.Addr(pod), "/etc/pushfleet", root+"/etc", "/run/pushfleet", root+"/run").Replace(text)
+	return strings.NewReplacer("$(POD)", pod, "$(POD_IP)", k.lan.Addr(pod), "/etc/pushfleet", root+"/etc", "/run/pushfleet", root+"/run",
+		"/var/backups/pushfleet", k.dir+"/backups").Replace(text)
 }
 
 // mount writes the Secrets and ConfigMaps of a container.

@@ -78,6 +78,19 @@ annotations: {{- merge (dict "kubectl.kubernetes.io/default-container" (last .))
 {{- end }}
 
 {{- define "pushfleet.pod" -}}
+{{- $ := first . }}{{ $part := last . -}}
+{{ include "pushfleet.podBasics" . }}
+topologySpreadConstraints:
+  {{- range $key, $rule := dict "topology.kubernetes.io/zone" $.Values.spread.zones "kubernetes.io/hostname" $.Values.spread.hosts }}
+  - maxSkew: 1
+    topologyKey: {{ $key }}
+    whenUnsatisfiable: {{ $rule }}
+    labelSelector:
+      matchLabels: {{- include "pushfleet.selector" (list $ $part) | nindent 8 }}
+  {{- end }}
+{{- end }}
+
+{{- define "pushfleet.podBasics" -}}
 {{- $ := first . }}{{ $part := last . }}{{ $values := get $.Values $part -}}
 enableServiceLinks: false # such variables could be mistaken for settings
 securityContext:
@@ -87,14 +100,6 @@ securityContext:
   fsGroup: 65532
   fsGroupChangePolicy: OnRootMismatch
   seccompProfile: {type: RuntimeDefault}
-topologySpreadConstraints:
-  {{- range $key, $rule := dict "topology.kubernetes.io/zone" $.Values.spread.zones "kubernetes.io/hostname" $.Values.spread.hosts }}
-  - maxSkew: 1
-    topologyKey: {{ $key }}
-    whenUnsatisfiable: {{ $rule }}
-    labelSelector:
-      matchLabels: {{- include "pushfleet.selector" (list $ $part) | nindent 8 }}
-  {{- end }}
 nodeSelector: {{ toJson $values.nodeSelector }}
 tolerations: {{ toJson $values.tolerations }}
 {{- with $values.priorityClassName }}

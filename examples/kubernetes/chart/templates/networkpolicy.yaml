@@ -8,6 +8,7 @@
 {{- $nodes := include "pushfleet.peer" (list $ "pushd") | fromYamlArray }}
 {{- $keepers := include "pushfleet.peer" (list $ "keeper") | fromYamlArray }}
 {{- $own := concat $nodes $keepers }}
+{{- $jobs := include "pushfleet.peer" (list $ "backup") | fromYamlArray }}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata: {{- include "pushfleet.metadata" (list $ "pushd") | nindent 2 }}
@@ -24,7 +25,7 @@ spec:
       from: {{ concat $own . | toJson }}
       {{- end }}
     - ports: [{port: 7403}]
-      from: {{ concat $own .apiFrom | toJson }}
+      from: {{ concat $own $jobs .apiFrom | toJson }}
     - ports: [{port: 7404}]
       from: {{ concat $own .metricsFrom | toJson }}
     - ports: [{port: 7405}, {port: 7406}]
@@ -38,7 +39,7 @@ spec:
   policyTypes: [Ingress]
   ingress:
     - ports: [{port: 7410}]
-      from: {{ concat $own .apiFrom .metricsFrom | toJson }}
+      from: {{ concat $own $jobs .apiFrom .metricsFrom | toJson }}
     - ports: [{port: 7411}]
       from: {{ toJson $keepers }}
 {{- end }}
