@@ -37,9 +37,11 @@ func FormatLike(limit Quantity, v float64) string {
 	default:
 		number = strconv.FormatFloat(x, 'g', 2, 64)
 	}
-	rounded, err := read(number+u.name, Any)
-	if err != nil || !sameSide(rounded.Float(), v, limit.Float()) {
-		number = strconv.FormatFloat(x, 'g', -1, 64)
+	for digits := 3; digits <= 17; digits++ { // 17 digits are exact
+		if rounded, err := read(number+u.name, Any); err == nil && sameSide(rounded.Float(), v, limit.Float()) {
+			break
+		}
+		number = strconv.FormatFloat(x, 'g', digits, 64)
 	}
 	if limit.perSecond {
 		return number + u.name + "/s"
