@@ -17,7 +17,9 @@ func UnservedShare(s *pushdapi.Stats) float64 {
 		if failure.Kind == pushdapi.RequestUnsent {
 			all = pushdapi.AddToSketch(all, failure.Users...)
 		}
-		if e == nil || e.requests != "" || failure.Kind == pushdapi.RequestBlocked || routine(failure.SeriesKey) || failure.Reason == "kicked" {
+		intended := failure.Kind == pushdapi.RequestBlocked || failure.Reason == "kicked"
+		// Short sessions lose nothing by themselves. Those that the node ends count as RequestClose.
+		if e == nil || e.requests != "" || intended || routine(failure.SeriesKey) || failure.Kind == pushdapi.RequestLoop {
 			continue
 		}
 		all = pushdapi.AddToSketch(all, failure.Users...)

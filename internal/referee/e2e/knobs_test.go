@@ -91,7 +91,7 @@ func rollOut(t *testing.T, s setting) *trial {
 	var rollouts []keeperapi.Rollout
 	w.ask(&rollouts, "knob", "rollout", "list")
 	if len(rollouts) == 1 && rollouts[0].Phase != keeperapi.PhaseRunning {
-		t.Log(rollouts[0].EndWhy)
+		t.Logf("%s; the clients lost %.1f %%", rollouts[0].EndWhy, 100*w.records.between(start, time.Now().Add(-grace), w.phones).lostShare())
 		result.stopped, changed = true, time.Now()
 		w.ctl("knob", "set", s.knob, s.value)
 		pause(w.ctx, soak)
