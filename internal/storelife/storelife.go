@@ -35,6 +35,8 @@ type Facts struct {
 	Crashed    bool // the directory had Label.Uncounted when the process started, and was not counted since
 	Inspection Inspection
 	Damaged    bool // the node has asked the keepers to rebuild this directory
+	// Unreadable says that the server has just failed to open the replica. The node then uses the store as a gateway does.
+	Unreadable bool
 	Superseded bool // the files of a damaged replica are still on the disk
 
 	// Delayed has the actions that the node does not repeat yet, because they have failed or were done just now.
@@ -95,6 +97,8 @@ func Next(f *Facts) Step {
 	announced := role
 	if !IsReady(role) {
 		announced = storeplan.Role{Spare: role.Spare}
+	} else if f.Unreadable && role.Copies > 1 {
+		role, announced = storeplan.Role{}, storeplan.Role{}
 	}
 	switch {
 	case f.Barred && f.Open > 0:

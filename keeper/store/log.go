@@ -13,6 +13,7 @@ import (
 	wal "github.com/hashicorp/raft-wal"
 	"github.com/hashicorp/raft-wal/metadb"
 	"github.com/hashicorp/raft-wal/segment"
+
 	"github.com/pushfleet/pushfleet/internal/durable"
 )
 
@@ -61,6 +62,9 @@ func (openMeta) Close() error { return nil }
 
 func openLog(dir string, c Config, snaps raft.SnapshotStore) (*durableLog, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return nil, err
+	}
+	if err := checkMeta(dir); err != nil {
 		return nil, err
 	}
 	d := &durableLog{dir: dir, config: c, snaps: snaps, files: segment.NewFiler(dir, c.files), meta: &metadb.BoltMetaDB{}}

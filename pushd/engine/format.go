@@ -30,5 +30,6 @@ type Format interface {
 	FinishWipe(root string) error
 	UnreadableBlock(warning string) (stream, path string, ok bool)
 	CutOff(path string) error
+	IsOpenError(text string) bool
 	IsWriteError(text string) bool
 }

@@ -226,7 +226,7 @@ func (e *Engine) CanBeRebuilt(ctx context.Context) bool {
 }
 
 // othersHave reports whether an undamaged node leads the stream and the third replica is current.
-// If that replica is damaged as well, the node with the smaller name is rebuilt first.
+// If that replica is damaged as well, the node with the smaller name is rebuilt first, or the one that cannot run.
 func (e *Engine) othersHave(ctx context.Context, c *nats.Conn, stream string) bool {
 	var info server.JSApiStreamInfoResponse
 	if err := ask(ctx, c, fmt.Sprintf(server.JSApiStreamInfoT, stream), struct{}{}, &info); err != nil || info.StreamInfo == nil || info.Cluster == nil {
@@ -247,7 +247,8 @@ func (e *Engine) othersHave(ctx context.Context, c *nats.Conn, stream string) bo
 		m, err := c.RequestWithContext(ctx, damageSubject(node), []byte(stream))
 		return err == nil && len(m.Data) == 0
 	}
-	return intact(leader) && (me < current[0].Name || intact(current[0].Name))
+	runs := e.HasReplica() && !errors.Is(e.damage.list()[stream], ErrUnreadable)
+	return intact(leader) && (!runs || me < current[0].Name || intact(current[0].Name))
 }
 
 func damageSubject(node string) string { return "push.damage." + hex.EncodeToString([]byte(node)) }

@@ -241,3 +241,20 @@ func TestStreamsChangeAfterRestartWithLessDisk(t *testing.T) {
 		t.Error("a lower limit:", err)
 	}
 }
+
+func TestReplicaWhoseStreamDoesNotOpenIsDamaged(t *testing.T) {
+	t.Parallel()
+	engines, dirs, start := filledReplicas(t)
+	end(t, engines[2])
+	snapshots, _ := filepath.Glob(filepath.Join(dirs[2], "*", "jetstream", "$SYS", "_js_", "S-*", "snapshots", "*"))
+	for _, path := range snapshots {
+		if err := os.Truncate(path, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	start(2)
+	until(t, "the replica can be rebuilt", func() bool { return engines[2].CanBeRebuilt(t.Context()) })
+	if err := errors.Join(engines[0].Damage(), engines[1].Damage()); err != nil || !errors.Is(engines[2].Damage(), engine.ErrUnreadable) {
+		t.Errorf("the damage is %v, and that of the others %v", engines[2].Damage(), err)
+	}
+}

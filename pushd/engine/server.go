@@ -38,12 +38,19 @@ func (e *Engine) serve(ctx context.Context) error {
 	if store := e.cfg.Store; store != nil && store.Opening != nil {
 		store.Opening()
 	}
+	var existing []string // the streams of a replica
+	if store := e.cfg.Store; store != nil && store.Copies != "" {
+		for _, config := range store.Format.StreamConfigs(o.StoreDir) {
+			existing = append(existing, config.Name)
+		}
+	}
 	go func() { // ends with the start
 		s.Start()
 		ready <- awaitReady(starting, s)
 	}()
 	select {
 	case err = <-failed:
+		err = e.explainStart(err, o.StoreDir)
 	case ok := <-ready:
 		if ok {
 			e.server, e.running = s, o.Clone() // which the server does not share
@@ -54,6 +61,7 @@ func (e *Engine) serve(ctx context.Context) error {
 				e.tasks.Go(func() { e.scrub(o.StoreDir) })
 				if login, ok := o.CustomClientAuthentication.(*systemLogin); ok {
 					e.tasks.Go(func() { e.replaceLost(login) })
+					e.tasks.Go(func() { e.watchOpening(o.StoreDir, existing) })
 					if err := e.answerCapacity(); err != nil {
 						e.cfg.Log.Warn("cannot tell other nodes the size of this replica's disk, so the store cannot grow", "err", err)
 					}

@@ -12,7 +12,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
-// Two of three replicas are damaged, each in another message.
+// Two of three replicas are damaged, each in another message. Then the server cannot open the third.
 func TestDamagedReplicasAreRebuiltFromTheOthers(t *testing.T) {
 	t.Parallel()
 	keepers := testkeeper.Start(t, 1, nil)
@@ -69,6 +69,17 @@ func TestDamagedReplicasAreRebuiltFromTheOthers(t *testing.T) {
 			return s.Engine != nil && s.Engine.StoreDamaged == 1 && !health.Has(s, pushdapi.ProblemStoreDamaged)
 		})
 	}
+	nodes["c"].Stop()
+	snapshots, _ := filepath.Glob(filepath.Join(dirs["c"], "inbox/together/jetstream/$SYS/_js_/_meta_/snapshots/*"))
+	for _, path := range snapshots {
+		if err := os.Truncate(path, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
+	start("c").Eventually("the replica that does not open is rebuilt", func(s *pushdapi.Stats) bool {
+		return s.StoreDisk != nil && s.Engine.StoreDamaged == 1 && !health.Has(s, pushdapi.ProblemStoreDamaged)
+	})
+	awaitAll("c")
 	f.stores(nodes["a"], "later")
 	f.reads(nodes["b"], false, append(messages, "later")...)
 }

@@ -97,7 +97,7 @@ func (d *directory) offer() keeperapi.StoreOffer {
 	f := &d.node.Fleet
 	d.mu.Lock()
 	o := keeperapi.StoreOffer{Dir: d.label.Dir, Writes: d.label.Writes, Complete: d.complete, Inbox: f.Inbox, External: f.NATS != "",
-		Unchecked: d.inspection == storelife.Written, Rebuild: d.rebuild, Loss: d.loss}
+		Unchecked: d.inspection == storelife.Written, Rebuild: d.rebuild && d.damaged == d.label.Dir, Loss: d.loss}
 	if d.had.Dir == o.Dir {
 		o.Had = d.had.Writes
 	}
@@ -186,13 +186,13 @@ func (d *directory) deleteDamaged(dir string) {
 	d.log.Info("deleted the damaged replica", "dir", dir)
 }
 
-// setRebuild sets keeperapi.StoreOffer.Rebuild.
-func (d *directory) setRebuild(wanted bool) {
+// setRebuild sets keeperapi.StoreOffer.Rebuild for the directory with an identity. It does not apply to a later one.
+func (d *directory) setRebuild(dir string, wanted bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.rebuild = wanted
 	if wanted {
-		d.damaged = d.label.Dir
+		d.damaged = dir
 	}
 }
 

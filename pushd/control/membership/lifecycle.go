@@ -11,6 +11,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/storelife"
+	"github.com/pushfleet/pushfleet/pushd/engine"
 )
 
 // lifeCycle is the state of the loop that gathers facts for package storelife, and executes its actions.
@@ -19,6 +20,9 @@ type lifeCycle struct {
 	delays  map[storelife.Action]delay
 	running storelife.Action // in the background; Wait if none is
 	result  chan error       // of running
+
+	unreadable unreadable
+	created    string // the last directory that this process has started empty
 
 	position uint64          // Messages.OwnPosition when it was last read
 	stored   bool            // see storelife.Facts
@@ -30,6 +34,16 @@ type delay struct {
 	until time.Time
 	err   error // of the last attempt
 }
+
+// unreadable is the last failure to open the files of a replica.
+type unreadable struct {
+	dir string // see storelife.Label
+	at  time.Time
+	err error
+}
+
+// unreadableRetry is how long a replica that did not open stays closed, unless it is rebuilt.
+const unreadableRetry = time.Minute
 
 // openLinks is the key in lifeCycle.delays for an engine without a store.
 const openLinks = storelife.Wait
@@ -134,6 +148,7 @@ func (m *Member) gatherFacts(others *keeperapi.Peers, barred bool) *storelife.Fa
 		m.noteStored()
 	}
 	f.Stored = l.stored
+	f.Unreadable = m.isUnreadable()
 	for action := range l.delays {
 		f.Delayed = append(f.Delayed, action)
 	}
@@ -169,7 +184,7 @@ func (m *Member) execute(ctx context.Context, step storelife.Step, others *keepe
 	case storelife.Announce:
 		m.setRole(step.Role)
 	case storelife.Open:
-		return m.openAs(ctx, step.Role.Copies, others)
+		return m.openStore(ctx, step.Role.Copies, others)
 	case storelife.Close:
 		m.closeToReopen()
 	case storelife.Count:
@@ -189,6 +204,7 @@ func (m *Member) execute(ctx context.Context, step storelife.Step, others *keepe
 	case storelife.Inspect:
 		m.inBackground(step.Action, func() error { return m.dir.inspect(ctx, step.Since) })
 	case storelife.StartEmpty:
+		m.life.created = step.Role.Start
 		m.life.stored = false
 		m.inBackground(step.Action, func() error { return m.dir.startEmpty(ctx, step.Role, step.Rebuilds) })
 	case storelife.Shrink:
@@ -208,6 +224,25 @@ func (m *Member) inBackground(action storelife.Action, work func() error) {
 		m.life.result <- work()
 		m.wake()
 	}()
+}
+
+// openStore takes a replica that does not open for damaged, unless it is new: another copy would fail in the same way.
+func (m *Member) openStore(ctx context.Context, copies int, others *keeperapi.Peers) error {
+	err := m.openAs(ctx, copies, others)
+	dir := m.dir.currentLabel().Dir
+	if !errors.Is(err, engine.ErrUnreadable) || dir == m.life.created {
+		return err
+	}
+	if m.life.unreadable.dir != dir {
+		m.damageCount++
+	}
+	m.life.unreadable = unreadable{dir, time.Now(), err}
+	return nil
+}
+
+func (m *Member) isUnreadable() bool {
+	u := m.life.unreadable
+	return u.err != nil && u.dir == m.dir.currentLabel().Dir && time.Since(u.at) < unreadableRetry
 }
 
 func (m *Member) count() error {
@@ -248,6 +283,10 @@ func (m *Member) storeProblem(f *storelife.Facts) *pushdapi.Problem {
 	me, _ := m.peers.Known()
 	if text := storelife.SecondStore(f, me, m.storeDir()); text != "" {
 		return &pushdapi.Problem{Code: pushdapi.ProblemSecondStore, Message: text}
+	}
+	if f.Unreadable {
+		return &pushdapi.Problem{Code: pushdapi.ProblemStoreDamaged,
+			Message: fmt.Sprintf("%v; check the disk. The replica is rebuilt once the keepers and the other two are running", m.life.unreadable.err)}
 	}
 	why := storelife.CannotGrow(f)
 	if err := m.life.delays[storelife.Grow].err; err != nil && f.Open == 1 {

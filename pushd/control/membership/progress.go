@@ -25,14 +25,19 @@ func (m *Member) SetMessages(messages Messages) { m.messages = messages }
 
 // reportProgress is a User that keeps the keepers' knowledge of the open store current.
 func (m *Member) reportProgress(e *engine.Engine) (end func(context.Context)) {
-	if m.with.copies == 0 {
+	if m.with.copies == 0 && !m.isUnreadable() {
 		return func(context.Context) {}
 	}
 	ctx, cancel := context.WithCancel(context.Background())
+	dir := m.dir.currentLabel().Dir
 	var reporting sync.WaitGroup
-	reporting.Go(func() { m.reportComplete(ctx, e) })
+	if m.with.copies == 0 {
+		reporting.Go(func() { m.reportDamage(ctx, dir, e.OthersHaveStore) })
+	} else {
+		reporting.Go(func() { m.reportComplete(ctx, e) })
+	}
 	if m.with.copies > 1 {
-		reporting.Go(func() { m.reportDamage(ctx, e) })
+		reporting.Go(func() { m.reportDamage(ctx, dir, e.CanBeRebuilt) })
 	}
 	return func(context.Context) {
 		cancel()
@@ -41,8 +46,8 @@ func (m *Member) reportProgress(e *engine.Engine) (end func(context.Context)) {
 }
 
 // reportDamage asks the keepers for a new copy of a damaged replica, for as long as the other two can supply it.
-func (m *Member) reportDamage(ctx context.Context, e *engine.Engine) {
-	defer m.dir.setRebuild(false)
+func (m *Member) reportDamage(ctx context.Context, dir string, canBeRebuilt func(context.Context) bool) {
+	defer m.dir.setRebuild(dir, false)
 	for {
 		select {
 		case <-ctx.Done():
@@ -50,8 +55,8 @@ func (m *Member) reportDamage(ctx context.Context, e *engine.Engine) {
 		case <-pulse.After(engineCheck):
 		}
 		others, _ := m.peers.Others()
-		wanted := e.CanBeRebuilt(ctx) && others.Current && others.Record != nil
-		m.dir.setRebuild(wanted)
+		wanted := canBeRebuilt(ctx) && others.Current && others.Record != nil
+		m.dir.setRebuild(dir, wanted)
 		if wanted {
 			m.wake()
 		}

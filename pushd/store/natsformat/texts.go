@@ -5,6 +5,11 @@ import "strings"
 // IsWriteError reports whether a line of the server's log or health report says that a write has failed.
 func (Format) IsWriteError(text string) bool { return strings.Contains(text, "write error") }
 
+// IsOpenError reports whether a fatal error or a line of the health report says that the server cannot open its files.
+func (Format) IsOpenError(text string) bool {
+	return strings.Contains(text, "Can't start JetStream") || strings.Contains(text, "stream assignment error")
+}
+
 // IsExpectedWarning reports whether a warning is about the TLS settings that the engine chooses on purpose.
 func IsExpectedWarning(text string) bool {
 	return strings.Contains(text, "TLS Handshake First") || strings.Contains(text, "chain and hostname")
