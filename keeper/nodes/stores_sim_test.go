@@ -52,12 +52,18 @@ type scenario struct {
 	excuses uint64
 }
 
-func newScenario(seed uint64) *scenario {
+func newEmptyScenario(seed uint64) *scenario {
 	s := &scenario{copies: map[*host][]disk{}}
 	s.world = world{rand: rand.New(rand.NewPCG(seed, 1)), now: time.Unix(1e9, 0), leases: map[string]time.Time{},
 		trust: state.Trust{Hosts: map[string]state.Host{}, Removed: map[string]state.Removed{}}}
 	s.trust.Secret.Current = "secret"
+	s.actions = map[storelife.Action]int{}
 	s.elect()
+	return s
+}
+
+func newScenario(seed uint64) *scenario {
+	s := newEmptyScenario(seed)
 	switch seed % 3 {
 	case 0:
 		s.joined = true

@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
@@ -150,39 +149,6 @@ func TestReplacedStoreConfirmsWhileTheKeepersAreDown(t *testing.T) {
 	}
 }
 
-func TestOutdatedDirectoryIsNotServed(t *testing.T) {
-	f, dir, earlier, current := newStoreFleet(t), t.TempDir(), t.TempDir(), t.TempDir()
-	n := f.start("store", dir)
-	f.stores(n, "first")
-	n.Stop()
-	copyDir(t, dir, earlier)
-	n = f.start("store", dir)
-	f.stores(n, "second")
-	n.Stop()
-	copyDir(t, dir, current)
-
-	n = f.start("store", earlier)
-	wantProblem(t, n, pushdapi.ProblemSecondStore, "outdated copy", true)
-	f.refuses(n)
-	n.Stop()
-
-	n = f.start("renamed", current)
-	f.stores(n, "third")
-	f.reads(n, false, "first", "second", "third")
-	n.Stop()
-
-	n = f.start("renamed", dir)
-	wantProblem(t, n, pushdapi.ProblemSecondStore, "outdated copy", true)
-	if err := f.use("renamed", true); err != nil {
-		t.Fatal(err)
-	}
-	f.stores(n, "fourth")
-	f.reads(n, true, "fourth")
-	if len(filesWith(t, dir, "second")) == 0 {
-		t.Error("the outdated files were not kept")
-	}
-}
-
 func TestDeletedDirectoryBeginsAGeneration(t *testing.T) {
 	f, dir := newStoreFleet(t), t.TempDir()
 	n := f.start("store", dir)
@@ -201,34 +167,6 @@ func TestDeletedDirectoryBeginsAGeneration(t *testing.T) {
 	wantNoProblem(n, f.gateway)
 }
 
-func TestTwoUnrecordedStoresNeedAChoice(t *testing.T) {
-	f := newStoreFleet(t)
-	dirs := map[string]string{"a": t.TempDir(), "b": t.TempDir()}
-	f.gateway.Stop()
-	f.keepers.Stop(0)
-	nodes := map[string]*testnode.Node{}
-	for name, dir := range dirs {
-		alone := testnode.Start(t, func(c *testnode.Config) { c.StateDir, c.Fleet.Inbox = dir, 1 })
-		f.stores(alone, "on-"+name)
-		alone.Stop()
-	}
-	for name, dir := range dirs {
-		nodes[name] = f.start(name, dir)
-	}
-	f.keepers.Run(0)
-	for _, n := range nodes {
-		n.Eventually("the second store is reported", func(s *pushdapi.Stats) bool {
-			return health.Has(&pushdapi.Stats{Problems: append(nodes["a"].Stats().Problems, nodes["b"].Stats().Problems...)}, pushdapi.ProblemSecondStore)
-		})
-	}
-	waitFor(t, "b is chosen", func() bool { return f.use("b", true) == nil })
-	wantProblem(t, nodes["a"], pushdapi.ProblemSecondStore, "which is on b", true)
-	f.stores(nodes["a"], "later")
-	if len(filesWith(t, dirs["a"], "on-a")) == 0 || len(filesWith(t, dirs["b"], "later")) == 0 {
-		t.Error("a store was deleted, or the wrong one is used")
-	}
-}
-
 // The keepers and a gateway without a volume come back after a power failure, and the store's host does not.
 func TestKeepersRememberTheStore(t *testing.T) {
 	f := newStoreFleet(t)
@@ -241,17 +179,6 @@ func TestKeepersRememberTheStore(t *testing.T) {
 	gateway := fleetMember(t, f.keepers, "new-gateway", 0)
 	wantProblem(t, gateway, pushdapi.ProblemStoreUnavailable, "start store with --inbox", true)
 	f.refuses(gateway)
-}
-
-func TestSingleStoreBesideTwoWaitingNodes(t *testing.T) {
-	f := newStoreFleet(t)
-	n := f.start("store", t.TempDir())
-	f.stores(n, "first")
-	fleetMember(t, f.keepers, "b", 3)
-	waiting := fleetMember(t, f.keepers, "c", 3)
-	wantProblem(t, n, pushdapi.ProblemStoreNotGrown, "set inbox = 3", true)
-	f.stores(waiting, "second")
-	f.reads(waiting, false, "first", "second")
 }
 
 func TestRollbackWhileTheKeepersAreDown(t *testing.T) {
@@ -300,6 +227,9 @@ func TestRollbackWhileTheKeepersAreDown(t *testing.T) {
 	}
 	f.stores(n, "third")
 	f.reads(n, true, "third")
+	if len(filesWith(t, current, "second")) == 0 {
+		t.Error("the outdated files were not kept")
+	}
 }
 
 // A single store grows only to nodes to which it can connect.
