@@ -118,7 +118,7 @@ soak-keeper: build releases ## inject faults into keepers of two releases for NE
 	E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -timeout 0 -run Linearizable -v ./keeper/e2e
 
 soak-fleet: build ## long faults, a disaster, and random faults for NEMESIS (3m) with CLIENTS (30000); verifies every message
-	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run 'TestFaultsOutlast|TestReplaceAllHosts|TestCopiedDisk|TestRestore.*Regions|TestRestoreIntoRunningFleet' -v ./pushd/cluster/e2e
+	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run 'TestFaultsOutlast|TestReplaceAllHosts|TestReplaceHostDuringUpgrade|TestRecoverWithSpares|TestSpareKeepsItsClients|TestCopiedDisk|TestRestoreOfTwoRegions|TestRestoreIntoRunningFleet' -v ./pushd/cluster/e2e
 	E2E_DISASTER=1 BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -run TestOneHostGrowsToThree -v ./pushd/cluster/e2e
 	E2E_CLIENTS=$(CLIENTS) E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -timeout 0 -parallel 1 -run 'TestFleet|TestOperator|TestRestless' -v ./pushd/cluster/e2e
 

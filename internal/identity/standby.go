@@ -80,3 +80,6 @@ func (d Dir) takeRole(b *keeperapi.Bundle) error {
 	}
 	return errors.Join(os.Remove(d.Path(StandbyFile)), durable.SyncDir(string(d)))
 }
+
+// HasKeeper reports whether the installed bundle lists this host among the keepers.
+func (d Dir) HasKeeper() bool { return len(d.keepersToAsk(true)) > 0 }

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
 )
 
 func rolesFlags() []string {
@@ -35,8 +37,14 @@ func TestReplaceAllHostsByAddingFirst(t *testing.T) {
 	replaceAllHosts(t, func(j *joined, old *node, host string) *node {
 		fresh := j.setUp(host, "join", j.invite())
 		j.says("spare: "+host, "status", "-o", "json")
+		forwarded := func() bool {
+			s := fresh.stats()
+			return s != nil && s.Inbox != nil && s.Inbox.Forwarder != ""
+		}
+		testlan.Eventually(t, "the spare is a gateway", forwarded)
 		j.removes(old.id, "moved its keeper to "+host)
 		j.powerOff(old)
+		testlan.Eventually(t, "the spare has become a store node", func() bool { return !forwarded() && stores(t, fresh, host) })
 		return fresh
 	})
 }
@@ -96,6 +104,66 @@ func replaceAllHosts(t *testing.T, replace func(j *joined, old *node, host strin
 		traffic.check(j.nodes[0])
 	}
 	j.do("n6", "backup", "--root", j.nodes[2].state) // with the fleet's passphrase, which a spare gets with its keeper
+}
+
+// TestReplaceHostDuringUpgrade joins a spare to a fleet of release 0.5.0, rolls it back, and removes a host while the
+// keepers cannot record a promotion yet. The spare takes over once they can.
+func TestReplaceHostDuringUpgrade(t *testing.T) {
+	j, old := newJoined(t, rolesFlags()), testrelease.Programs(t, testrelease.V050)
+	j.release = old
+	j.nodes = []*node{j.setUp("n1", "init")}
+	for _, host := range []string{"n2", "n3"} {
+		j.nodes = append(j.nodes, j.setUp(host, "join", j.invite()))
+	}
+	j.voters()
+	traffic := startStoring(t, j.nodes[0])
+	restart := func(n *node, release string) {
+		j.keepers[n].Term(t)
+		j.release = release
+		k := testlan.Launch(t, n.id, j.program("keeper"), "--config", n.state+"/etc/keeper/keeper.toml")
+		t.Cleanup(k.Kill)
+		j.keepers[n], j.release = k, ""
+	}
+	j.release = ""
+	spare := j.setUp("n4", "join", j.invite())
+	testlan.Eventually(t, "the spare is on standby", func() bool { return j.keepers[spare].Logged("on standby") })
+	restart(spare, old)
+	testlan.Eventually(t, "the older keeper runs", func() bool { return j.keepers[spare].Logged("has not joined a cluster yet") })
+	restart(spare, "")
+
+	restart(j.nodes[0], "")
+	j.succeeds("keeper", "transfer", "n1")
+	j.says("spare: n4", "status", "-o", "json")
+	j.removes("n3", "moves to n4")
+	j.says("no loss of a host is safe: 2 working keepers", "status", "-o", "json")
+	traffic.advance("two keepers")
+	restart(j.nodes[1], "")
+	j.says("the loss of any one host", "status", "-o", "json")
+	traffic.advance("three keepers")
+	traffic.check(spare)
+}
+
+// TestRecoverWithSpares loses two of five hosts, which were keepers. The spares take over after the recovery.
+func TestRecoverWithSpares(t *testing.T) {
+	j := startJoined(t, rolesFlags())
+	j.lan.Host("n5")
+	spare := j.setUp("n4", "join", j.invite())
+	j.setUp("n5", "join", j.invite())
+	j.says("spare: n4, n5", "status", "-o", "json")
+	survivor := j.nodes[0]
+	traffic := startStoring(t, spare)
+	traffic.advance("five hosts")
+	j.powerOff(j.nodes[1])
+	traffic.advance("two replicas")
+	traffic.stop()
+	j.powerOff(j.nodes[2])
+	j.powerOff(survivor)
+	j.refused("start these programs", "n1", "recover", "--root", survivor.state)
+	j.boot(survivor, "n1")
+	j.says("leader_id", "--keeper", survivor.state+"/run/keeper/keeper.sock", "keeper", "status", "-o", "json")
+	j.do("n1", "recover", "--root", survivor.state)
+	j.says("the loss of any one host", "status", "-o", "json")
+	traffic.check(spare)
 }
 
 // TestCopiedDisk boots a copy of a running host, gives the copy another address, and then reuses the host's name.
@@ -233,4 +301,28 @@ func TestRestoreIntoRunningFleet(t *testing.T) {
 	run("restored the backup", "restore", file, "--passphrase-file", passphrase)
 	run("revoked", "keeper", "tokens")
 	traffic.check(f.nodes[3])
+}
+
+// TestSpareKeepsItsClients checks stored delivery to the clients of a spare while it becomes a store node, and to those
+// of a second spare, whose messages the former spare may then forward.
+func TestSpareKeepsItsClients(t *testing.T) {
+	j := startJoined(t, append(rolesFlags(), "--knob", "groups.open=on"))
+	j.lan.Host("n5")
+	leaving := j.nodes[2]
+	j.nodes = []*node{j.nodes[0], j.nodes[1], j.setUp("n4", "join", j.invite()), j.setUp("n5", "join", j.invite())}
+	j.says("spare: n4, n5", "status", "-o", "json")
+	j.says("\"state\": \"ok\",\n  \"nodes\": 5", "status", "-o", "json")
+	s := newStoredCheck(t, j.fleet, rand.New(rand.NewPCG(testlan.Seed(t), 0)))
+	for i := range s.phones {
+		s.phones[i].leave()
+		s.phones[i].connect(j.nodes[2], 0)
+		s.laptops[i].connect(j.nodes[3], 0)
+	}
+	s.storeForAll(s.groups)
+	s.verify("two spares", slices.Concat(s.phones, s.laptops))
+	j.removes(leaving.id, "moved its keeper to n4")
+	j.voters()
+	j.healthy()
+	s.storeForAll(s.groups)
+	s.verify("the takeover", slices.Concat(s.phones, s.laptops))
 }

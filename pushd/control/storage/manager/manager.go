@@ -34,7 +34,7 @@ type Config struct {
 	Shard        string // "" for the main shard
 	Number       store.Shard
 	Belongs      func(user string) bool // see inbox.Config
-	Receivers    *feed.Receivers        // set only on a node without a replica of the shard
+	Receivers    *feed.Receivers        // set only on a node that starts without a replica of the shard
 	Knobs        streams.Knobs
 	Registry     *knob.Registry
 	MessageBytes *knob.Int            // message.bytes_max
@@ -93,9 +93,9 @@ func (r *Manager) Use(replica *engine.Engine) (end func(context.Context)) {
 		defer close(done)
 		for ctx.Err() == nil {
 			_, changed := e.Peers()
-			generation := r.generation()
+			generation, storeNode := r.generation(), r.IsStoreNode()
 			same, moved := context.WithCancel(ctx)
-			b, err := r.open(same, e, moved)
+			b, err := r.open(same, e, storeNode, moved)
 			if err != nil && !errors.Is(err, engine.ErrNoStore) {
 				r.c.Log.Error("the message store is unavailable; retrying", "err", err)
 			}
@@ -107,7 +107,7 @@ func (r *Manager) Use(replica *engine.Engine) (end func(context.Context)) {
 				}
 				continue
 			}
-			go func() { defer moved(); r.watchStore(same, e, b, generation) }()
+			go func() { defer moved(); r.watchStore(same, e, b, generation, storeNode) }()
 			var reminders sync.WaitGroup
 			reminders.Go(func() { reminder.Run(same, b.Reminders, r.c.Hooks.Webhooks, r.c.Hooks.Unacked, r.c.Log) })
 			r.c.Hooks.WhileOpen(same)
@@ -127,15 +127,16 @@ func (r *Manager) Use(replica *engine.Engine) (end func(context.Context)) {
 func (r *Manager) generation() uint64 { return max(1, r.c.Member.Store(r.c.Shard).Generation) }
 
 // watchStore keeps the list of store nodes current. It returns when the store changes its number
-// of replicas or its generation, or ctx is done.
-func (r *Manager) watchStore(ctx context.Context, e engine.Shard, b *inbox.Inbox, generation uint64) {
+// of replicas or its generation, a spare gets or loses its replica, or ctx is done.
+func (r *Manager) watchStore(ctx context.Context, e engine.Shard, b *inbox.Inbox, generation uint64, storeNode bool) {
 	for {
 		_, changed := e.Peers()
 		var recorded <-chan struct{}
 		if peers := r.c.Member.Peers(); peers != nil {
 			_, recorded = peers.Others()
 		}
-		if e.Held() || e.Copies() > 0 && e.Copies() != b.Client.Replicas || r.generation() != generation || !e.UpdateStore(b.Client.Conn) {
+		if e.Held() || e.Copies() > 0 && e.Copies() != b.Client.Replicas || r.generation() != generation ||
+			r.IsStoreNode() != storeNode || !e.UpdateStore(b.Client.Conn) {
 			return
 		}
 		select {
@@ -147,7 +148,7 @@ func (r *Manager) watchStore(ctx context.Context, e engine.Shard, b *inbox.Inbox
 	}
 }
 
-func (r *Manager) open(ctx context.Context, e engine.Shard, evicted func()) (*inbox.Inbox, error) {
+func (r *Manager) open(ctx context.Context, e engine.Shard, storeNode bool, evicted func()) (*inbox.Inbox, error) {
 	conn, err := e.Store()
 	if err != nil {
 		return nil, err
@@ -159,7 +160,7 @@ func (r *Manager) open(ctx context.Context, e engine.Shard, evicted func()) (*in
 	}
 	copies := e.Copies()
 	hooks := &r.c.Hooks
-	b, err := r.newInbox(inbox.Config{
+	b, err := r.newInbox(storeNode, inbox.Config{
 		Streams: streams.Config{Conn: conn, Replicas: copies, External: r.c.Node.Fleet.NATS != "", Shard: r.c.Number, Knobs: r.c.Knobs, Log: r.c.Log},
 		Provision: provision.Config{Authority: r.retentionAuthority, Fleet: fleet, Evicted: evicted,
 			Outgrown:   func() bool { return copies == 1 && e.Together(conn) },
@@ -180,12 +181,15 @@ func (r *Manager) open(ctx context.Context, e engine.Shard, evicted func()) (*in
 	return b, nil
 }
 
-func (r *Manager) newInbox(c inbox.Config) (*inbox.Inbox, error) {
-	if f := &r.c.Node.Fleet; f.Inbox > 0 && f.Shard == r.c.Shard {
+func (r *Manager) newInbox(storeNode bool, c inbox.Config) (*inbox.Inbox, error) {
+	if storeNode {
 		return inbox.NewStoreNode(c)
 	}
 	return inbox.NewGateway(c, r.c.Receivers)
 }
+
+// IsStoreNode reports whether the node reads all messages of the shard. A spare does once it has a replica.
+func (r *Manager) IsStoreNode() bool { return r.c.Receivers == nil || r.hasReplica() }
 
 // announce reports once that the fleet has a store.
 func (r *Manager) announce() {

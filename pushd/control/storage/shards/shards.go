@@ -45,7 +45,7 @@ func (s *Store) newShard(name string, number store.Shard) *shard {
 	c := s.c
 	c.Shard, c.Number = name, number
 	c.Belongs = func(name string) bool { return s.Layout().ShardOf(name) == number }
-	if f := &c.Node.Fleet; f.Inbox == 0 || f.Shard != name { // the shard's nodes send this node only the messages for its own clients
+	if f := &c.Node.Fleet; f.Inbox == 0 || f.Shard != name || s.startsAsSpare() { // the shard's nodes send this node only the messages for its own clients
 		c.Receivers = feed.NewReceivers()
 	}
 	c.Hooks.Events.Arrived = func(m *store.Message) { s.arrived(number, m) }
@@ -165,7 +165,7 @@ func (s *Store) arrived(from store.Shard, m *store.Message) {
 	switch r := rule(l, m.To); {
 	case r.to == from:
 		s.c.Hooks.Events.Arrived(m)
-	case from == 0 && m.Seq > r.copied && l.shards[0].receivers == nil:
+	case from == 0 && m.Seq > r.copied && l.shards[0].IsStoreNode():
 		// A node has started with an outdated placement while no keeper answered. Each replica passes the message
 		// on, and the ID keeps one copy.
 		w := store.Write{Group: m.Group, To: m.To, ID: fmt.Appendf(nil, "\x00%d", m.Seq), Until: m.Until, Stamp: m.Stamp, Data: m.Data}
