@@ -7,7 +7,7 @@ export TIMEOUT ?= 20m
 SOAK     ?= 30m
 NEMESIS  ?= 3m
 CLIENTS  ?= 30000
-LONG     ?= soak-fleet soak-keeper soak-experiments referee simulate fuzz
+LONG     ?= soak-fleet soak-hosts soak-keeper soak-experiments referee simulate fuzz
 GO       ?= go
 VERSION  ?= $(shell git describe --tags --dirty 2>/dev/null)
 LDFLAGS  ?= $(if $(VERSION),-X github.com/pushfleet/pushfleet/internal/build.Version=$(VERSION))
@@ -25,7 +25,7 @@ packages = $(shell $(GO) list ./... | grep -v '/e2e')
 
 gofmt = files=$$(gofmt -l $$(find . -name '*.go' -not -path '*/node_modules/*' -not -path './.*')); if [ -n "$$files" ]; then echo "gofmt -w $$files"; exit 1; fi
 
-.PHONY: release modules releases prepare quick all help build check lint test test-all test-rest test-long test-kernels test-arm64 race fleet js bench bench-million bench-peers bench-overload bench-keeper fuzz e2e soak soak-keeper soak-fleet soak-experiments referee soak-memory soak-health record-drills simulate run chat orders package image chart install clean deps gen gen-handover gen-docs probe-release dashboards-png
+.PHONY: release modules releases prepare quick all help build check lint test test-all test-rest test-long test-kernels test-arm64 race fleet js bench bench-million bench-peers bench-overload bench-keeper fuzz e2e soak soak-keeper soak-fleet soak-hosts soak-experiments referee soak-memory soak-health record-drills simulate run chat orders package image chart install clean deps gen gen-handover gen-docs probe-release dashboards-png
 
 all: check test ## format check, vet, build and "make test"
 
@@ -99,7 +99,7 @@ test-all: prepare ## all tests but the long ones; needs root on Debian, and inst
 test-rest:
 	@scripts/test.sh fleet e2e js+kernels
 
-test-long: deps ## the tests that take hours, as root: soak-fleet, soak-keeper, soak-experiments, referee, simulate and fuzz, or those in LONG
+test-long: deps ## the tests that take hours, as root: soak-fleet, soak-hosts, soak-keeper, soak-experiments, referee, simulate and fuzz, or those in LONG
 	@$(MAKE) --no-print-directory -k -j1 $(LONG)
 
 race: build ## the same as "make test RACE=1"
@@ -117,8 +117,12 @@ js: build $(JS)/node_modules/.package-lock.json ## dist/pushfleet-VERSION.tgz, t
 soak-keeper: build releases ## inject faults into keepers of two releases for NEMESIS (3m), and check linearizability with Porcupine
 	E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -timeout 0 -run Linearizable -v ./keeper/e2e
 
+soak-hosts: prepare build ## replace hosts, copy their disks, and restore whole fleets
+	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run 'TestReplaceAllHosts|TestReplaceHostDuringUpgrade|TestRecoverWithSpares|TestSpareKeepsItsClients|TestCopiedDisk|TestRestoreOfTwoRegions|TestRestoreIntoRunningFleet' -v ./pushd/cluster/e2e
+	$(GO) test -trimpath -tags e2e,long -count=1 -run TestSpareTakesOver -v ./systemd/e2e
+
 soak-fleet: build ## long faults, a disaster, and random faults for NEMESIS (3m) with CLIENTS (30000); verifies every message
-	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run 'TestFaultsOutlast|TestReplaceAllHosts|TestReplaceHostDuringUpgrade|TestRecoverWithSpares|TestSpareKeepsItsClients|TestCopiedDisk|TestRestoreOfTwoRegions|TestRestoreIntoRunningFleet' -v ./pushd/cluster/e2e
+	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run TestFaultsOutlast -v ./pushd/cluster/e2e
 	E2E_DISASTER=1 BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -run TestOneHostGrowsToThree -v ./pushd/cluster/e2e
 	E2E_CLIENTS=$(CLIENTS) E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -timeout 0 -parallel 1 -run 'TestFleet|TestOperator|TestRestless' -v ./pushd/cluster/e2e
 

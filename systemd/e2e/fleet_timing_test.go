@@ -13,20 +13,7 @@ import (
 // BenchmarkInitAndJoin follows docs/guides/fleet.md with the package and a real systemd on three
 // hosts and an operator's machine. docs/e2e runs that page with a stand-in for systemctl.
 func BenchmarkInitAndJoin(b *testing.B) {
-	var hosts []*machine
-	for i, name := range []string{"gw-1", "gw-2", "gw-3", "laptop"} {
-		m := boot(b)
-		hosts = append(hosts, m)
-		if i == 0 {
-			m.run("ip link add lan address 02:00:00:00:00:01 type bridge")
-		} else {
-			if _, err := sh(`ip link add lan netns "$1" type veth peer name "$3" netns "$2"`, m.leader, hosts[0].leader, name); err != nil {
-				b.Fatal(err)
-			}
-			hosts[0].run("ip link set " + name + " master lan up")
-		}
-		m.run(fmt.Sprintf("hostname %s; ip address add 10.0.0.%d/24 dev lan; ip link set lan up; dpkg -i /mnt/old.deb", name, i+1))
-	}
+	hosts := bootLAN(b, "gw-1", "gw-2", "gw-3", "laptop")
 	first, laptop := hosts[0], hosts[3]
 	healthy := func() {
 		b.Helper()
@@ -67,4 +54,22 @@ func BenchmarkInitAndJoin(b *testing.B) {
 		b.Errorf("the client got %s", got)
 	}
 	laptop.run("pushctl invite --for 10m; pushctl invite --operator read")
+}
+
+// bootLAN starts machines with the package on one network, from 10.0.0.1 on.
+func bootLAN(t testing.TB, names ...string) (hosts []*machine) {
+	for i, name := range names {
+		m := boot(t)
+		hosts = append(hosts, m)
+		if i == 0 {
+			m.run("ip link add lan address 02:00:00:00:00:01 type bridge")
+		} else {
+			if _, err := sh(`ip link add lan netns "$1" type veth peer name "$3" netns "$2"`, m.leader, hosts[0].leader, name); err != nil {
+				t.Fatal(err)
+			}
+			hosts[0].run("ip link set " + name + " master lan up")
+		}
+		m.run(fmt.Sprintf("hostname %s; ip address add 10.0.0.%d/24 dev lan; ip link set lan up; dpkg -i /mnt/old.deb", name, i+1))
+	}
+	return hosts
 }
