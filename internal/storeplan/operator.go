@@ -88,7 +88,7 @@ func (s shard) switchTo(store keeperapi.Store, n Node) (keeperapi.Store, string,
 	nodes := []Node{n}
 	switch others := s.offering(func(other Node) bool { return other.Name != n.Name && other.mayReplicate() }); {
 	case n.mayRunReplica() && len(others) >= replicated-1:
-		nodes = append(nodes, others[:replicated-1]...)
+		nodes = append(nodes, reservesLast(others)[:replicated-1]...)
 	case !n.mayRunSingle():
 		return ended, "", refuse(keeperapi.CodePreflight, "%s runs with --inbox 3, so a new store needs two more such nodes: start them first", n.Name)
 	}
