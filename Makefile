@@ -123,6 +123,7 @@ soak-hosts: prepare build ## replace hosts, copy their disks, and restore whole 
 
 soak-fleet: build ## long faults, a disaster, and random faults for NEMESIS (3m) with CLIENTS (30000); verifies every message
 	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run TestFaultsOutlast -v ./pushd/cluster/e2e
+	$(GO) test -trimpath -tags long -count=1 -run TestMessagesFlowWhileALargeStoreOpens -v ./pushd/node
 	E2E_DISASTER=1 BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -run TestOneHostGrowsToThree -v ./pushd/cluster/e2e
 	E2E_CLIENTS=$(CLIENTS) E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -timeout 0 -parallel 1 -run 'TestFleet|TestOperator|TestRestless' -v ./pushd/cluster/e2e
 

@@ -22,7 +22,7 @@ type Facts struct {
 	Open        int            // the number of copies of the store that the node serves: 1, 3, or 0 while it is closed
 
 	Barred bool // the node is stopping, or the keepers have rejected it
-	Busy   bool // an Inspect, StartEmpty or Shrink is under way
+	Busy   bool // another action is under way
 	// Met says that the node knows the fleet's secret, or has waited long enough for it.
 	Met bool
 	// Quorum says that the replica has its address, and that enough other replicas are known for it to start.
@@ -32,6 +32,7 @@ type Facts struct {
 	FreshDir string   // an unused identity for a directory
 
 	Stored     bool // messages were stored since the last Count
+	Slow       bool // the store is large, and this process has neither opened it nor tried to Recover it
 	Crashed    bool // the directory had Label.Uncounted when the process started, and was not counted since
 	Inspection Inspection
 	Damaged    bool // the node has asked the keepers to rebuild this directory
@@ -69,11 +70,12 @@ const (
 	StartEmpty                  // move all files aside, and create the directory Step.Role.Start
 	Shrink                      // turn the closed replica into a single store
 	Grow                        // check that Step.Joining accept connections, and then set keeperapi.DataGrowing
+	Recover                     // do the slow part of Open, while the links to other nodes work
 	DeleteDamaged               // delete the files of Facts.Superseded
 )
 
 func (a Action) String() string {
-	return [...]string{"wait", "announce", "open", "close", "count", "relabel", "inspect", "report", "start empty", "shrink", "grow", "delete damaged"}[a]
+	return [...]string{"wait", "announce", "open", "close", "count", "relabel", "inspect", "report", "start empty", "shrink", "grow", "recover", "delete damaged"}[a]
 }
 
 // Step is an action with its arguments.
@@ -94,12 +96,7 @@ func Next(f *Facts) Step {
 		return Step{}
 	}
 	role := RoleOf(f)
-	announced := role
-	if !IsReady(role) {
-		announced = storeplan.Role{Spare: role.Spare}
-	} else if f.Unreadable && role.Copies > 1 {
-		role, announced = storeplan.Role{}, storeplan.Role{}
-	}
+	announced := f.announced(role)
 	switch {
 	case f.Barred && f.Open > 0:
 		return Step{Action: Close}
@@ -118,7 +115,29 @@ func Next(f *Facts) Step {
 	if f.Open > 0 {
 		return f.unlessDelayed(f.whileOpen())
 	}
+	if IsReady(role) && announced != role {
+		if f.Unreadable && role.Copies > 1 {
+			return Step{}
+		}
+		return Step{Action: Recover, Role: role}
+	}
 	return f.unlessDelayed(f.whileClosed(role))
+}
+
+// announced returns as much of a role as the node can fulfil now.
+func (f *Facts) announced(role storeplan.Role) storeplan.Role {
+	switch {
+	case !IsReady(role):
+		return storeplan.Role{Spare: role.Spare}
+	case f.Unreadable && role.Copies > 1:
+		return storeplan.Role{}
+	case !f.Slow || f.Open > 0 || f.Peers != nil && storeplan.Undecided(f.store()):
+	case role.Copies == 1:
+		return storeplan.Role{}
+	case role.Copies > 1 && f.Offer.Data == keeperapi.DataReplica && f.Peers.Current: // only the keepers can send gateways to the other two
+		return storeplan.Role{Recovering: true}
+	}
+	return role
 }
 
 // IsReady reports whether the directory can take a role as it is.

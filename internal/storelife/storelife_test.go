@@ -38,6 +38,10 @@ func TestNext(t *testing.T) {
 	if step := f("unreadable", Announce, func(f *Facts, _ replica) { f.Unreadable = true }); step.Role != (storeplan.Role{}) {
 		t.Errorf("an unreadable replica announces %+v", step.Role)
 	}
+	f("large", Announce, func(f *Facts, _ replica) { f.Slow = true })
+	f("large and announced", Recover, func(f *Facts, _ replica) { f.Slow, f.Role = true, storeplan.Role{Recovering: true} })
+	f("large without the keepers", Open, func(f *Facts, _ replica) { f.Slow, f.Peers.Current = true, false })
+	f("large and alone", Recover, func(f *Facts, _ replica) { f.Slow, f.Peers, f.Role = true, nil, storeplan.Role{} })
 	f("unreadable and announced", Wait, func(f *Facts, _ replica) { f.Unreadable, f.Role = true, storeplan.Role{} })
 	for _, damaged := range []bool{false, true} {
 		step := f("chosen again", StartEmpty, func(f *Facts, r replica) {

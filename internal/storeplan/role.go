@@ -43,6 +43,8 @@ type Role struct {
 	Copies int // of the store that the directory serves: 1 or 3, or 0 if it stays closed
 	// Spare says that the node keeps an address ready, because it may soon get a replica.
 	Spare bool
+	// Recovering says that the node keeps the address of its replica, but that other nodes must not use its store yet.
+	Recovering bool
 	// Start is the identity of an empty directory that the node must first create, or "". It is for a replica if Spare is set.
 	Start string
 	// Shrink says that the node must first turn its replica into a single store.

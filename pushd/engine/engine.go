@@ -72,6 +72,8 @@ type Store struct {
 	// Resumed skips the verification before the start: the previous process has just closed the
 	// streams for an upgrade, and the other nodes are waiting.
 	Resumed bool
+	// Recovered has just verified the closed streams, or is nil.
+	Recovered *Recovery
 }
 
 // Engine is open until Close.

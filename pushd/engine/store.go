@@ -87,26 +87,39 @@ func (s *Store) reserved(dir string) (sum int64) {
 	return sum
 }
 
-// keep has a server keep streams.
-func (e *Engine) keep(ctx context.Context, o *server.Options) (err error) {
+// checkClosed makes the streams fit to be opened, and returns their folder.
+func (e *Engine) checkClosed(ctx context.Context) (dir string, err error) {
 	s := e.cfg.Store
 	if s.Format == nil {
-		return errors.New("engine: Store.Format is not set: use natsformat.Format{}")
+		return "", errors.New("engine: Store.Format is not set: use natsformat.Format{}")
 	}
 	if err := errors.Join(s.Format.FinishWipe(filepath.Join(s.Dir, dirAlone)), s.Format.FinishWipe(filepath.Join(s.Dir, dirTogether)), s.shrink()); err != nil {
-		return err
+		return "", err
 	}
-	if o.StoreDir, err = s.dirOf(); err != nil {
-		return err
+	if dir, err = s.dirOf(); err != nil {
+		return "", err
 	}
-	if err := os.MkdirAll(o.StoreDir, 0o700); err != nil {
-		return err
+	if err := os.MkdirAll(dir, 0o700); err != nil {
+		return "", err
 	}
-	if err := e.verifyClosed(ctx, o.StoreDir, !s.Resumed); err != nil {
-		return err
+	if err := e.verifyClosed(ctx, dir, !s.Resumed && s.Recovered == nil); err != nil {
+		return "", err
+	}
+	if s.Recovered != nil && s.Copies == "" { // its loss is recorded, and has left no marker
+		e.damage.streams = s.Recovered.damage
+		e.damage.found = uint64(len(s.Recovered.damage))
 	}
 	if err := e.rebooted(); err != nil {
 		e.cfg.Log.Warn("cannot check the store after a reboot; if the machine lost power, clients may skip the next few stored messages", "err", err)
+	}
+	return dir, nil
+}
+
+// keep has a server keep streams.
+func (e *Engine) keep(ctx context.Context, o *server.Options) (err error) {
+	s := e.cfg.Store
+	if o.StoreDir, err = e.checkClosed(ctx); err != nil {
+		return err
 	}
 	if o.JetStreamMaxStore = s.Max; s.Max == 0 {
 		if o.JetStreamMaxStore, err = room(o.StoreDir); err != nil {

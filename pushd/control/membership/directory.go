@@ -86,6 +86,14 @@ func (d *directory) load() error {
 
 func (d *directory) inUse() bool { return d.node.Fleet.Inbox > 0 && d.node.Fleet.NATS == "" }
 
+func (d *directory) isLarge() bool {
+	s := d.store
+	if !s.Contents().Single {
+		s.Copies = someAddress
+	}
+	return d.inUse() && s.Size() >= engine.LargeStore
+}
+
 func (d *directory) currentLabel() storelife.Label {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -134,6 +134,7 @@ func (m *Member) runEngine(ctx context.Context) {
 	defer m.endLifeCycle()
 	m.awaitVerdict(ctx)
 	m.life.began = time.Now()
+	m.life.slow = !m.c.Successor && m.dir.isLarge()
 	for ctx.Err() == nil {
 		others, changed := &keeperapi.Peers{}, (<-chan struct{})(nil)
 		if m.peers != nil {
@@ -284,6 +285,9 @@ func (m *Member) openEngine(ctx context.Context, want wanted, others *keeperapi.
 		if err := m.dir.beginGrowth(); err != nil {
 			return err
 		}
+	}
+	if want.copies > 0 {
+		cfg.Store.Recovered = m.life.recovered
 	}
 	if want.copies > 0 && m.peers != nil {
 		cfg.Store.Opening = func() { m.dir.noteOpened(want.copies, others.Current) }

@@ -12,6 +12,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/storelife"
 	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/pushd/store/natsformat"
 )
 
 // lifeCycle is the state of the loop that gathers facts for package storelife, and executes its actions.
@@ -22,7 +23,9 @@ type lifeCycle struct {
 	result  chan error       // of running
 
 	unreadable unreadable
-	created    string // the last directory that this process has started empty
+	slow       bool             // see storelife.Facts
+	recovered  *engine.Recovery // for the next engine with a store, or nil
+	created    string           // the last directory that this process has started empty
 
 	position uint64          // Messages.OwnPosition when it was last read
 	stored   bool            // see storelife.Facts
@@ -65,6 +68,9 @@ func (l *lifeCycle) note(action storelife.Action, err error) {
 
 // finish records the result of the action in the background.
 func (l *lifeCycle) finish(err error) {
+	if l.running == storelife.Recover && err != nil { // Open does all the work again, and reports the error
+		l.recovered = nil
+	}
 	if l.running == storelife.Count { // its delay has begun with it
 		l.stored = l.stored || err != nil
 	} else {
@@ -148,6 +154,7 @@ func (m *Member) gatherFacts(others *keeperapi.Peers, barred bool) *storelife.Fa
 		m.noteStored()
 	}
 	f.Stored = l.stored
+	f.Slow = l.slow
 	f.Unreadable = m.isUnreadable()
 	for action := range l.delays {
 		f.Delayed = append(f.Delayed, action)
@@ -203,11 +210,15 @@ func (m *Member) execute(ctx context.Context, step storelife.Step, others *keepe
 		return m.dir.report(step.Loss)
 	case storelife.Inspect:
 		m.inBackground(step.Action, func() error { return m.dir.inspect(ctx, step.Since) })
+	case storelife.Recover:
+		m.recover(ctx, step.Role.Copies)
 	case storelife.StartEmpty:
+		m.life.slow, m.life.recovered = false, nil
 		m.life.created = step.Role.Start
 		m.life.stored = false
 		m.inBackground(step.Action, func() error { return m.dir.startEmpty(ctx, step.Role, step.Rebuilds) })
 	case storelife.Shrink:
+		m.life.recovered = nil
 		m.inBackground(step.Action, func() error { return m.dir.shrink(ctx) })
 	case storelife.Grow:
 		return m.grow(ctx, step.Joining)
@@ -229,6 +240,7 @@ func (m *Member) inBackground(action storelife.Action, work func() error) {
 // openStore takes a replica that does not open for damaged, unless it is new: another copy would fail in the same way.
 func (m *Member) openStore(ctx context.Context, copies int, others *keeperapi.Peers) error {
 	err := m.openAs(ctx, copies, others)
+	m.life.slow, m.life.recovered = false, nil
 	dir := m.dir.currentLabel().Dir
 	if !errors.Is(err, engine.ErrUnreadable) || dir == m.life.created {
 		return err
@@ -238,6 +250,28 @@ func (m *Member) openStore(ctx context.Context, copies int, others *keeperapi.Pe
 	}
 	m.life.unreadable = unreadable{dir, time.Now(), err}
 	return nil
+}
+
+func (m *Member) recover(ctx context.Context, copies int) {
+	recovery, store := &engine.Recovery{}, m.dir.store
+	if copies > 1 {
+		store.Copies = someAddress
+	}
+	m.life.slow, m.life.recovered = false, recovery
+	m.recovery.Store(recovery)
+	m.c.Log.Info("opening a large store; ordinary messages are delivered meanwhile")
+	m.inBackground(storelife.Recover, func() error {
+		defer m.recovery.Store(nil)
+		return recovery.Run(ctx, engine.Config{Node: m.c.Node.NodeName, Shard: m.c.Node.Fleet.Shard, Store: &store, Log: m.c.Log, IgnoreWarning: natsformat.IsExpectedWarning})
+	})
+}
+
+// Recovery describes how far the node is with opening its large store, or returns "".
+func (m *Member) Recovery() string {
+	if r := m.recovery.Load(); r != nil {
+		return "this node is opening its store: " + r.Progress()
+	}
+	return ""
 }
 
 func (m *Member) isUnreadable() bool {

@@ -45,6 +45,7 @@ type Member struct {
 
 	open     atomic.Pointer[engine.Engine]    // nil while there is none
 	problem  atomic.Pointer[pushdapi.Problem] // see Problem
+	recovery atomic.Pointer[engine.Recovery]  // while it runs
 	replicas atomic.Int32                     // role.Copies
 
 	// These belong to the goroutine of runEngine.

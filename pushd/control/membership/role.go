@@ -37,7 +37,9 @@ func (m *Member) setRole(role storeplan.Role) {
 }
 
 // wantsReplicaAddress reports whether the other replicas may need to connect to this node.
-func (m *Member) wantsReplicaAddress() bool { return m.role.Copies > 1 || m.role.Spare }
+func (m *Member) wantsReplicaAddress() bool {
+	return m.role.Copies > 1 || m.role.Spare || m.role.Recovering
+}
 
 // describe fills in the node's part in the store.
 func (m *Member) describe(me *keeperapi.Peer, o keeperapi.StoreOffer) {

@@ -51,6 +51,8 @@ func (r *Manager) storeProblems() (all []pushdapi.Problem) {
 		add(pushdapi.ProblemStoreReplaced, "the store has begun empty, so its messages, follows and jobs are missing, and clients get a gap: restore a backup, or the file that an interrupted pushctl store use --from has left, with pushctl store restore; or let your back end set the follows again, and accept the loss with pushctl store use %s", r.c.Node.NodeName)
 	}
 	switch err := r.storeFault(); {
+	case err == nil && r.recovery() != "":
+		add("store_degraded", "%s; the other two replicas serve meanwhile", r.recovery())
 	case err == nil || r.openingStore():
 	case errors.Is(err, errGrowing) && r.closedFor() < growthMax:
 		add(pushdapi.ProblemStoreNotGrown, "stored messages wait or are refused: %s", err)
@@ -67,6 +69,14 @@ func (r *Manager) storeProblems() (all []pushdapi.Problem) {
 		add(pushdapi.ProblemRetention, "the store keeps its previous limits: %v", b.Provisioner.PendingRetention())
 	}
 	return all
+}
+
+// recovery returns the progress of this node's large store if that belongs to the shard, and otherwise "".
+func (r *Manager) recovery() string {
+	if r.c.Node.Fleet.Shard != r.c.Shard {
+		return ""
+	}
+	return r.c.Member.Recovery()
 }
 
 func wasRestored(b *inbox.Inbox) bool { return streams.RestoredOf(b.Log.Info()).Upto > 0 }
@@ -131,6 +141,8 @@ func (r *Manager) missingStore() string {
 	absent := strings.Join(names, ", ")
 	last, dir := r.c.Member.LastReplica(r.c.Shard)
 	switch {
+	case r.recovery() != "":
+		return r.recovery()
 	case last != "":
 		return fmt.Sprintf("only %s still has its replica, which may lack the last messages: put the current directories of the other store nodes back; "+
 			"if they are lost, keep the messages of %[1]s by running pushctl store use %[1]s --force --from %s as root on that host", last, dir)

@@ -1,0 +1,116 @@
+package engine
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"net/url"
+	"os"
+	"sync/atomic"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+// A server accepts no connection until it has opened its streams, and after a crash it reads every block for that.
+// A Recovery does the slow part of a start beforehand, so that another engine can carry the node's links meanwhile.
+
+// LargeStore is the size from which a store takes seconds to open.
+const LargeStore = 256 << 20
+
+// Recovery verifies a closed store, and rebuilds its indexes. The zero value is ready for one call of Run.
+type Recovery struct {
+	progress atomic.Pointer[recoveryPhase]
+	damage   map[string]error
+}
+
+type recoveryPhase struct {
+	name       string
+	size, from uint64 // of the store, and bytesRead at the start of the phase
+}
+
+// Size returns the bytes in the blocks of the streams.
+func (s *Store) Size() (size uint64) {
+	dir, err := s.dirOf()
+	if err != nil { // the start reports it
+		return 0
+	}
+	for _, config := range s.Format.StreamConfigs(dir) {
+		blocks, _ := s.Format.BlockSizes(dir, config.Name) // the start reports it
+		size += totalSize(blocks)
+	}
+	return size
+}
+
+// Run has no time limit, but gives up when ctx is done. If it succeeds, pass the Recovery as Store.Recovered.
+func (r *Recovery) Run(ctx context.Context, cfg Config) error {
+	return cfg.Store.interruptible(ctx, func() error {
+		e, size := &Engine{cfg: cfg}, cfg.Store.Size()
+		r.progress.Store(&recoveryPhase{"verifying", size, bytesRead()})
+		dir, err := e.checkClosed(ctx)
+		if err != nil {
+			return err
+		}
+		r.damage = e.damage.list()
+		r.progress.Store(&recoveryPhase{"indexing", size, bytesRead()})
+		if cfg.Store.Copies != "" {
+			return e.indexReplica(dir)
+		}
+		_, end, err := e.private(dir)
+		if err == nil {
+			end()
+		}
+		return err
+	})
+}
+
+// Progress describes how far Run is. It may be called from any goroutine. The server tells nothing, so the figure is an
+// estimate from all that the process has read.
+func (r *Recovery) Progress() string {
+	phase := r.progress.Load()
+	if phase == nil {
+		return "waiting for the previous process to close it"
+	}
+	return fmt.Sprintf("%s, about %d of %d MiB", phase.name, min(bytesRead()-phase.from, phase.size)>>20, phase.size>>20)
+}
+
+func bytesRead() (n uint64) {
+	text, _ := os.ReadFile("/proc/self/io") // without it, the figure stays 0
+	_, _ = fmt.Fscanf(bytes.NewReader(text), "rchar: %d", &n)
+	return n
+}
+
+// indexReplica starts and stops the replica as if it were cut off from the other two.
+func (e *Engine) indexReplica(dir string) error {
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // a clustered JetStream does not start without any route
+	if err != nil {
+		return err
+	}
+	defer silent.Close()
+	s, err := server.NewServer(&server.Options{ServerName: e.cfg.Node, Host: "127.0.0.1", Port: server.RANDOM_PORT, Authorization: rand.Text(),
+		NoSigs: true, NoLog: true, MaxPayload: payloadMax, Routes: []*url.URL{routeTo(silent.Addr().String())},
+		Cluster:   server.ClusterOpts{Name: e.clusterName(), Host: "127.0.0.1", Port: server.RANDOM_PORT, Username: "recovery", Password: rand.Text()},
+		JetStream: true, StoreDir: dir, JetStreamMaxStore: replicaStoreMax, SyncInterval: e.cfg.Store.Sync, SyncAlways: e.cfg.Store.Sync == 0})
+	if err != nil {
+		return err
+	}
+	quiet := e.cfg
+	quiet.Log = slog.New(slog.DiscardHandler) // the server complains of the missing members
+	failed := make(chan error, 1)
+	s.SetLoggerV2(&logger{&quiet, failed, new(atomic.Bool)}, false, false, false)
+	s.Start()
+	select {
+	case err = <-failed:
+	default:
+		if !awaitReady(context.Background(), s) {
+			err = errors.New("cannot listen on 127.0.0.1")
+		}
+	}
+	silent.Close() // the server waits for its route
+	s.Shutdown()
+	s.WaitForShutdown()
+	return err
+}
