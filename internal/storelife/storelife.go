@@ -234,7 +234,7 @@ func (f *Facts) whileClosed(role storeplan.Role) Step {
 }
 
 // isReplaced reports whether the directory has served as a store of its own, and the fleet now has another. A replica
-// that was replaced within its generation has never had a majority without the others.
+// that was replaced within its generation has never had a majority without the others, nor has a growing store.
 func (f *Facts) isReplaced() bool {
 	store := f.store()
 	current := slices.ContainsFunc(store.Replicas, func(r keeperapi.Replica) bool {
@@ -244,7 +244,7 @@ func (f *Facts) isReplaced() bool {
 		return false
 	}
 	_, former := f.former()
-	return former || f.Offer.Data != keeperapi.DataReplica
+	return former || f.Offer.Data == keeperapi.DataSingle
 }
 
 // former returns what the keepers knew of the directory when they last replaced it.

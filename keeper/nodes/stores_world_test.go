@@ -427,7 +427,11 @@ func (w *world) send(h *host) (stored, ok bool) {
 		late := w.rand.IntN(3)
 		disks = slices.Delete(disks, late, late+1)
 	}
-	generation := w.record.Of("").Generation
+	store := w.record.Of("")
+	generation := store.Generation
+	if store.Source == "" && slices.ContainsFunc(store.Replicas, func(r keeperapi.Replica) bool { return r.From != "" && r.Filling == 0 }) {
+		generation-- // the new store has not opened, so its gap comes after this message
+	}
 	for _, at := range disks {
 		at.disk.messages.add(len(w.messages))
 		at.disk.written = w.tick()
