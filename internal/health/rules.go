@@ -133,6 +133,7 @@ func Rules() []Rule {
 		rule(pushdapi.ProblemStoreReplaced, Store, warning, "store was lost", "pushctl store", "StoreNeedsAttention"),
 		rule(pushdapi.ProblemStoreDamaged, Store, warning, "store damaged", "pushctl store", "StoreNeedsAttention"),
 		rule(pushdapi.ProblemEraseFailed, Store, warning, "erase failed", "pushctl store", "StoreNeedsAttention"),
+		rule(pushdapi.ProblemSyncUnsafe, Store, warning, "unsafe --inbox-sync", "", "StoreNeedsAttention"),
 		rule(pushdapi.ProblemNATSPayload, Store, warning, "small max_payload", "pushctl knob explain message.bytes_max", "StoreNeedsAttention"),
 		rule("backup_failed", Store, warning, "backup failed", "pushctl backup", "NodeWarning").onNode(0, backupFailed),
 		rule("backup_overdue", Store, warning, "backup overdue", "", "NodeWarning").onNode(0, backupOverdue),
