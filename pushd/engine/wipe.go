@@ -28,6 +28,8 @@ type Wipe struct {
 	After map[string]uint64
 	// Covers reports whether a record is one of them. It must never cover a record that is not deleted.
 	Covers func(stream string, seq uint64, subject, payload []byte) bool
+	// Also, if set, removes them from other files, before the wipe counts as done.
+	Also func() error
 }
 
 // streamsRoot is the directory of the streams in use, or "" if the node has no replica.
@@ -37,6 +39,14 @@ func (e *Engine) streamsRoot() string {
 	}
 	dir, _ := e.cfg.Store.dirOf() // the engine was opened with it
 	return dir
+}
+
+// ReplicaPath returns a path inside the directory of this node's replica, or "" if it has none.
+func (e *Engine) ReplicaPath(name string) string {
+	if dir := e.streamsRoot(); dir != "" {
+		return filepath.Join(dir, name)
+	}
+	return ""
 }
 
 // Wiped returns the Entry of the last Wipe of this node's replica. It is false if the node has none.
@@ -78,6 +88,11 @@ func (e *Engine) Wipe(ctx context.Context, w Wipe) error {
 	}
 	if err := e.cfg.Store.Format.Wipe(ctx, dir, slices.Collect(maps.Keys(w.After)), logs, w.Covers); err != nil {
 		return err
+	}
+	if w.Also != nil {
+		if err := w.Also(); err != nil {
+			return err
+		}
 	}
 	return durable.WriteFile(filepath.Join(dir, wipedFile), strconv.AppendUint(nil, w.Entry, 10), 0o600)
 }

@@ -3,9 +3,11 @@ package node_test
 import (
 	"bytes"
 	"encoding/json"
+	"fmt"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -110,4 +112,28 @@ func TestErase(t *testing.T) {
 	c.next("before")
 	c.next("of the job")
 	read(t, n, "user="+user, 0).nextMessage("a new life")
+}
+
+func TestEraseCoversTheReadCopy(t *testing.T) {
+	t.Parallel()
+	n := testnode.Start(t, withInbox)
+	store(t, n, "PLANTED", "PLANTED 1")
+	store(t, n, "bob", "before")
+	for i := range 600 {
+		store(t, n, fmt.Sprint("u", i), strings.Repeat("x", 60_000))
+	}
+	copied := func(text string) bool {
+		return slices.ContainsFunc(filesWith(t, n.StateDir(), text), func(path string) bool { return strings.HasSuffix(path, ".segment") })
+	}
+	waitFor(t, "the copy has a segment", func() bool {
+		segments, _ := filepath.Glob(filepath.Join(n.StateDir(), "inbox/*/read-copy/*.segment"))
+		return len(segments) > 0 && copied("PLANTED 1")
+	})
+	if got, err := n.API.Erase(t.Context(), "PLANTED"); err != nil || !got.Complete {
+		t.Fatalf("%+v, %v", got, err)
+	}
+	if files := filesWith(t, n.StateDir(), "PLANTED"); len(files) > 0 || !copied(`"before"`) {
+		t.Errorf("the string is in %q, or the copy has lost another user's message", files)
+	}
+	read(t, n, "user=bob", 0).next("before")
 }

@@ -6,8 +6,10 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/settings"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
@@ -79,6 +81,14 @@ func TestFourthStoreRunsWithoutReplica(t *testing.T) {
 	if s := fourth.Stats(); len(s.Inbox.Stores) != 3 || s.Engine.StoreMax != 0 {
 		t.Errorf("stores %v, engine %+v", s.Inbox.Stores, s.Engine)
 	}
+}
+
+func TestUnsafeSyncIsAProblem(t *testing.T) {
+	t.Parallel()
+	n := fleetMember(t, testkeeper.Start(t, 1, nil), "a", 3, func(c *testnode.Config) {
+		c.Fleet.Sync, c.Sources = time.Second, settings.Sources{"inbox_sync": "flag"}
+	})
+	wantProblem(t, n, pushdapi.ProblemSyncUnsafe, "--inbox-sync 1s", true)
 }
 
 func TestStoppedNodeCanBeForgotten(t *testing.T) {

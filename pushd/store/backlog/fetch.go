@@ -10,7 +10,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
-// There are three ways to read the messages of one user or group:
+// A large store has a read copy. There are three ways to read from the log what that copy lacks:
 //
 //   - A range read takes one round trip. But the server also counts the remaining messages, for which it scans
 //     up to a whole block. It is used when few clients read, and for long backlogs.
@@ -38,6 +38,7 @@ type part struct {
 	upto     uint64 // see request
 	since    uint64 // the client may read only later messages
 	bytesMax int
+	toEnd    bool         // the reader wants the messages after upto too, because it does not get them live
 	canceled *atomic.Bool // see store.Ask
 
 	at       uint64 // all messages up to here were read
@@ -46,6 +47,7 @@ type part struct {
 	last     uint64 // the position of the newest of messages
 	waiting  int64  // includes the messages that did not fit
 	more     bool   // some did not fit
+	copied   copied
 	lookups  int
 	done     bool
 	lags     bool // the replica may lack messages after at
@@ -68,11 +70,12 @@ func (p *part) add(m store.Message) {
 
 // fetch reads the messages of all parts.
 func (r *Reader) fetch(ctx context.Context, parts []*part) error {
+	r.readCopy(ctx, parts)
 	c := r.currentCache()
 	if len(parts) >= lookupPartsMin || c.inUse() {
 		for rest := parts; len(rest) > 0; {
 			n, lookups := c.admit(len(rest)), lookupsMax
-			if r.heap.isFull(c.storeBytes) {
+			if r.heap.isFull(logBytes(c, rest...)) {
 				n, lookups = min(len(rest), lookupPartsMax), batchMessages
 			}
 			if err := r.lookUp(ctx, c, slices.Clone(rest[:n]), lookups); err != nil {
@@ -105,7 +108,7 @@ func (r *Reader) lookUp(ctx context.Context, c *cache, parts []*part, lookups in
 		}
 		slices.SortFunc(parts, func(a, b *part) int { return cmp.Compare(a.at, b.at) })
 		for rest := parts; len(rest) > 0; {
-			n := min(len(rest), r.heap.admit(c.storeBytes))
+			n := min(len(rest), r.heap.admit(logBytes(c, rest...)))
 			err := r.lookUpNext(ctx, c, rest[:n])
 			r.heap.done()
 			if err != nil {
@@ -143,7 +146,7 @@ func nextQueries(parts []*part) [][]byte {
 func (r *Reader) readRange(ctx context.Context, c *cache, p *part) error {
 	for {
 		wanted := max(1, batchMessages-len(p.messages))
-		count := min(wanted, r.heap.admit(c.storeBytes))
+		count := min(wanted, r.heap.admit(logBytes(c, p)))
 		left, err := r.client.GetRange(ctx, p.subject, p.at, count, max(1, p.bytesMax-p.bytes), func(d streams.Direct) {
 			c.charge(p.at, d.Seq, p.waiting > 0)
 			p.add(d.Message())

@@ -11,7 +11,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/provision"
-	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
 // limits describes which messages the store may have lost.
@@ -29,7 +28,11 @@ func (r *Reader) finish(ctx context.Context, q *request, l limits) error {
 	got := q.got
 	for _, p := range q.parts {
 		if p.waiting > l.count.Current+1 || len(p.messages) > 0 && p.messages[0].Seq < l.first { // some were deleted after they were read
-			if err := r.reread(ctx, p, got.From); err != nil {
+			after, err := r.skipDisplaced(ctx, p, max(got.From, max(1, l.first)-1), l.count.Current+1)
+			if err == nil {
+				err = r.reread(ctx, p, after)
+			}
+			if err != nil {
 				return err
 			}
 		}
@@ -87,6 +90,7 @@ func (r *Reader) mayHaveLost(q *request) bool {
 // reread replaces the messages of a part by those that the store has now after a position.
 func (r *Reader) reread(ctx context.Context, p *part, after uint64) error {
 	*p = part{subject: p.subject, upto: p.upto, since: p.since, bytesMax: p.bytesMax, at: max(after, p.since)}
+	r.readCopy(ctx, []*part{p})
 	if err := r.readRange(ctx, r.currentCache(), p); err != nil {
 		return err
 	}
@@ -103,16 +107,16 @@ func (r *Reader) limitBytes(ctx context.Context, q *request, p *part) (err error
 	var sizes []int
 	var seqs []uint64
 	total := 0
-	for at, left := max(q.got.From, p.since), uint64(1); left > 0; {
-		left, err = r.client.GetRange(ctx, p.subject, at, rangeMessages, rangeBytes, func(d streams.Direct) {
-			at = d.Seq
-			total += len(d.Data)
-			sizes = append(sizes, len(d.Data))
-			seqs = append(seqs, d.Seq)
-		})
-		if err != nil {
-			return err
-		}
+	after := max(q.got.From, p.since)
+	if len(p.messages) > 0 { // the copy may have earlier ones that the log has displaced
+		after = p.messages[0].Seq - 1
+	}
+	err = r.sizes(ctx, p, after, func(seq uint64, size int) {
+		total += size
+		sizes, seqs = append(sizes, size), append(seqs, seq)
+	})
+	if err != nil {
+		return err
 	}
 	over := 0
 	for ; total > limit && over < len(sizes)-1; over++ {

@@ -14,6 +14,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/acks"
 	"github.com/pushfleet/pushfleet/pushd/store/msglog"
+	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
@@ -39,6 +40,7 @@ type Config struct {
 	Belongs func(user string) bool
 	// OtherStoreNodes returns the store nodes that this node reaches.
 	OtherStoreNodes func() []string
+	Copy            *readcopy.Copy
 }
 
 // Reader answers requests for stored messages while Run runs. Its methods may be called from any goroutine.
@@ -204,6 +206,9 @@ func (r *Reader) serve(ctx context.Context, asks []store.Ask) {
 	limits := limitsOf(r.log.Info())
 	if err == nil && hasPosition {
 		limits.first, err = r.oldest(ctx)
+	}
+	for _, p := range parts {
+		limits.first = max(limits.first, p.copied.first)
 	}
 	if err == nil {
 		r.checkDeleted(ctx, requests, limits.first)

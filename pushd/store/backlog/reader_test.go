@@ -180,7 +180,7 @@ func TestALeaderThatIsBehindSkipsNothing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := backlog.New(client, x.Log, x.Acks, backlog.Config{})
+	r := backlog.New(client, x.Log, x.Acks, backlog.Config{Copy: x.Copy})
 	if got := r.FetchUpto(t.Context(), "u", had, had+1); !got.More || got.Upto > had {
 		t.Errorf("the response claims that nothing follows %d: %+v", had, got)
 	}

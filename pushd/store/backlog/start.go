@@ -97,7 +97,7 @@ func (r *Reader) addParts(q *request) {
 		}
 	}
 	for _, subject := range subjects {
-		q.parts = append(q.parts, &part{subject: subject, at: q.got.From, upto: q.upto, bytesMax: batchBytes / len(subjects), canceled: q.Canceled})
+		q.parts = append(q.parts, &part{subject: subject, at: q.got.From, upto: q.upto, toEnd: q.Look, bytesMax: batchBytes / len(subjects), canceled: q.Canceled})
 	}
 }
 

@@ -5,6 +5,7 @@
 //	reminder     ack_timeout
 //	feed         follows, and forwarding from store nodes to gateways
 //	backlog      reading the messages that a client lacks
+//	readcopy     a copy of the messages that is keyed by user and group
 //	acks         how far each user has acknowledged
 //	msglog       appending messages, and reading them as they are stored
 //	digest       which users and groups the deleted messages were for
@@ -30,6 +31,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store/maintenance"
 	"github.com/pushfleet/pushfleet/pushd/store/msglog"
 	"github.com/pushfleet/pushfleet/pushd/store/provision"
+	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
 	"github.com/pushfleet/pushfleet/pushd/store/reminder"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
@@ -38,6 +40,7 @@ import (
 type Config struct {
 	Streams   streams.Config
 	Provision provision.Config
+	Copy      readcopy.Config
 	Events    store.Events
 
 	// See feed.Config.
@@ -86,6 +89,7 @@ type Inbox struct {
 	Log         *msglog.Log
 	Writer      *msglog.Writer
 	Acks        *acks.Table
+	Copy        *readcopy.Copy
 	Backlog     *backlog.Reader
 	Feed        Feed
 	Reminders   *reminder.Records
@@ -139,10 +143,11 @@ func assemble(c Config, gateway bool) (*Inbox, error) {
 	b := &Inbox{Client: client, config: c}
 	b.Provisioner = provision.New(client, c.Provision)
 	b.Log = msglog.New(client, b.Provisioner, msglog.Config{Arrived: c.Events.Arrived, From: c.From, Since: c.Since, Losses: c.Losses,
-		Rewound: b.rewound, Restored: b.restored, Damaged: c.Refetch, Polled: b.polled})
+		Rewound: b.rewound, Restored: b.restored, Damaged: c.Refetch, Polled: b.polled, Read: b.read})
+	b.Copy = readcopy.New(client, b.Log, c.Copy, c.otherStoreNodes)
 	b.Acks = acks.New(client, b.Log, c.Acked)
 	b.Backlog = backlog.New(client, b.Log, b.Acks, backlog.Config{Parked: c.Parked, Evicted: c.Evicted, Belongs: c.Belongs,
-		OtherStoreNodes: c.otherStoreNodes})
+		OtherStoreNodes: c.otherStoreNodes, Copy: b.Copy})
 	b.Reminders = reminder.NewRecords(client, b.Acks, c.Belongs)
 	b.Writer = msglog.NewWriter(client, msglog.WriterConfig{Ready: b.Log.Ready, Wrote: c.Wrote, Settled: c.Events.Settled,
 		Remind: b.Reminders.Add, Peers: c.Peers, Gateway: gateway})
@@ -155,11 +160,13 @@ func assemble(c Config, gateway bool) (*Inbox, error) {
 func (b *Inbox) Start() error {
 	ctx, stop := context.WithCancel(context.Background())
 	b.stop = stop
-	if err := errors.Join(b.Writer.Start(ctx, &b.tasks), b.Feed.Start(ctx, &b.tasks), b.Backlog.ServeDigest(ctx, b.config.Node)); err != nil {
+	err := errors.Join(b.Writer.Start(ctx, &b.tasks), b.Feed.Start(ctx, &b.tasks), b.Backlog.ServeDigest(ctx, b.config.Node), b.Copy.Serve(ctx, b.config.Node))
+	if err != nil {
 		b.Close()
 		return fmt.Errorf("inbox: %w", err)
 	}
 	b.tasks.Go(func() { b.Backlog.Run(ctx) })
+	b.tasks.Go(func() { b.Copy.Run(ctx) })
 	b.tasks.Go(func() { b.Acks.Run(ctx) })
 	b.tasks.Go(func() { b.Log.Run(ctx, b.Feed) })
 	return nil
@@ -171,7 +178,12 @@ func (b *Inbox) Close() {
 	b.tasks.Wait()
 }
 
+func (b *Inbox) read(after uint64, subject string, m *store.Message, storedAt time.Time) {
+	b.Copy.Add(after, subject, m, storedAt)
+}
+
 func (b *Inbox) rewound(to uint64) {
+	b.Copy.Discard()
 	b.Backlog.DropCache()
 	b.Acks.ForgetAfter(to)
 	b.Feed.ReloadFollows()
@@ -185,6 +197,7 @@ func (b *Inbox) restored() {
 }
 
 func (b *Inbox) polled(info *jetstream.StreamInfo) {
+	b.Copy.Wake()
 	if b.config.CountsExpired() {
 		b.Backlog.CountExpired(info)
 	}
@@ -194,6 +207,7 @@ func (b *Inbox) polled(info *jetstream.StreamInfo) {
 // are deleted already, it also drops their follows.
 func (b *Inbox) Forget(user string, deleted bool) {
 	b.Acks.Forget(user)
+	b.Copy.Hide(streams.MessageSubject(false, []byte(user)))
 	b.Backlog.DropCache()
 	if deleted {
 		b.Feed.ForgetFollows(user)

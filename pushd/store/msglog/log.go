@@ -28,6 +28,8 @@ type Config struct {
 	Arrived func(*store.Message)
 	From    uint64
 	Since   time.Time
+	// Read gets every record that the node reads from the stream, with the position before it. A blank has no receiver.
+	Read func(after uint64, subject string, m *store.Message, storedAt time.Time)
 	// Rewound reports that the store no longer has the messages after a position, and will use their positions again.
 	Rewound func(to uint64)
 	// Restored reports that a backup was restored.
@@ -228,7 +230,9 @@ func (l *Log) deliver(msg jetstream.Msg, meta *jetstream.MsgMetadata) {
 	m.Time = meta.Timestamp.UnixMilli()
 	m.AfterHole = l.followsHole(meta)
 	l.Digest.Add(DigestKey(msg.Subject()), m.Seq, l.Info().State.FirstSeq)
-	if streams.ReadMessage(m, msg.Subject(), msg.Headers(), msg.Data()) {
+	isMessage := streams.ReadMessage(m, msg.Subject(), msg.Headers(), msg.Data())
+	l.config.Read(l.last.Load(), msg.Subject(), m, meta.Timestamp)
+	if isMessage {
 		if m.Group {
 			l.groups.note(forward.KeyOf(true, m.To), m.Seq, l.storedAt.Load())
 		}

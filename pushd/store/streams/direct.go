@@ -82,6 +82,14 @@ func (c *Client) GetMany(ctx context.Context, stream string, queries [][]byte, e
 	})
 }
 
+// AskMany sends requests to a subject on which a node responds, and calls each with the index and response of each.
+func (c *Client) AskMany(ctx context.Context, subject string, requests [][]byte, each func(int, []byte)) error {
+	return c.pipeline(ctx, c.replies.readWindow(), requestsTo(subject, requests), func(i int, m *nats.Msg) error {
+		each(i, m.Data)
+		return nil
+	})
+}
+
 // GetRange calls each with the messages after a position whose subject matches, until it has count of them or
 // has exceeded maxBytes. It returns how many further messages the replica has.
 func (c *Client) GetRange(ctx context.Context, subject string, after uint64, count, maxBytes int, each func(Direct)) (left uint64, err error) {

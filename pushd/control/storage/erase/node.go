@@ -10,6 +10,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/store/natsformat"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
 const (
@@ -121,6 +122,9 @@ func (e *Eraser) wipe(ctx context.Context, replica *engine.Engine) (checked bool
 	w, entries, err := b.Maintenance.Erasures(ctx, wiped, recipients)
 	if err != nil || len(entries) == 0 {
 		return err == nil, nil // an outage of the store is reported elsewhere
+	}
+	w.Also = func() error {
+		return b.Copy.Erase(ctx, w.Entry, w.After[streams.Messages], func(seq uint64, subject []byte) bool { return w.Covers(streams.Messages, seq, subject, nil) })
 	}
 	if err := replica.Wipe(ctx, w); err != nil {
 		return true, err

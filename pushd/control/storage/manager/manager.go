@@ -23,6 +23,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store/maintenance"
 	"github.com/pushfleet/pushfleet/pushd/store/msglog"
 	"github.com/pushfleet/pushfleet/pushd/store/provision"
+	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
 	"github.com/pushfleet/pushfleet/pushd/store/reminder"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
@@ -95,7 +96,7 @@ func (r *Manager) Use(replica *engine.Engine) (end func(context.Context)) {
 			_, changed := e.Peers()
 			generation, storeNode := r.generation(), r.IsStoreNode()
 			same, moved := context.WithCancel(ctx)
-			b, err := r.open(same, e, storeNode, moved)
+			b, err := r.open(same, e, storeNode, readCopyIn(replica, storeNode), moved)
 			if err != nil && !errors.Is(err, engine.ErrNoStore) {
 				r.c.Log.Error("the message store is unavailable; retrying", "err", err)
 			}
@@ -148,7 +149,16 @@ func (r *Manager) watchStore(ctx context.Context, e engine.Shard, b *inbox.Inbox
 	}
 }
 
-func (r *Manager) open(ctx context.Context, e engine.Shard, storeNode bool, evicted func()) (*inbox.Inbox, error) {
+// readCopyIn describes the read copy in this node's replica. Only a store node of the shard has one.
+func readCopyIn(replica *engine.Engine, storeNode bool) (c readcopy.Config) {
+	if storeNode {
+		c.Dir = replica.ReplicaPath("read-copy")
+		c.Erased, _ = replica.Wiped()
+	}
+	return c
+}
+
+func (r *Manager) open(ctx context.Context, e engine.Shard, storeNode bool, readCopy readcopy.Config, evicted func()) (*inbox.Inbox, error) {
 	conn, err := e.Store()
 	if err != nil {
 		return nil, err
@@ -165,7 +175,7 @@ func (r *Manager) open(ctx context.Context, e engine.Shard, storeNode bool, evic
 		Provision: provision.Config{Authority: r.retentionAuthority, Fleet: fleet, Evicted: evicted,
 			Outgrown:   func() bool { return copies == 1 && e.Together(conn) },
 			Generation: r.generation},
-		Events: hooks.Events, Node: r.c.Node.NodeName, Peers: r.peers(e), Reaches: r.c.Member.Reaches, Joined: hooks.Joined,
+		Copy: readCopy, Events: hooks.Events, Node: r.c.Node.NodeName, Peers: r.peers(e), Reaches: r.c.Member.Reaches, Joined: hooks.Joined,
 		From: r.last.Load(), Since: r.since, Losses: &r.losses, Rewound: hooks.Rewound, Refetch: hooks.Restored, Wrote: hooks.Wrote,
 		Acked: r.reportAck, Parked: hooks.Parked, Evicted: hooks.Evicted, Belongs: r.c.Belongs, CountsExpired: func() bool { return r.firstStore(e) },
 	})

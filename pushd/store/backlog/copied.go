@@ -1,0 +1,77 @@
+package backlog
+
+import (
+	"context"
+
+	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
+)
+
+// copied is what a part has taken from the read copy.
+type copied struct {
+	first uint64  // see readcopy.Result
+	share float64 // of the log, which the part need not read
+}
+
+// readCopy advances empty parts to the end of the read copy, if there is one.
+func (r *Reader) readCopy(ctx context.Context, parts []*part) {
+	queries := make([]readcopy.Query, len(parts))
+	for i, p := range parts {
+		queries[i] = readcopy.Query{Subject: p.subject, After: p.at, Count: batchMessages, Bytes: p.bytesMax}
+	}
+	state := &r.log.Info().State
+	for i, result := range r.config.Copy.Read(ctx, queries...) {
+		if result.Upto == 0 {
+			continue
+		}
+		p := parts[i]
+		for _, m := range result.Messages {
+			p.add(m)
+		}
+		p.at, p.waiting, p.more = result.Upto, p.waiting+int64(result.Left), p.more || result.Left > 0
+		p.done = result.Complete && p.at >= p.upto && !p.toEnd
+		p.copied = copied{result.First, (float64(result.Upto) - float64(state.FirstSeq)) / float64(state.LastSeq+1-state.FirstSeq)}
+	}
+}
+
+// logBytes returns the size of the part of the log that parts must read.
+func logBytes(c *cache, parts ...*part) uint64 {
+	share := 1.0
+	for _, p := range parts {
+		share = min(share, p.copied.share)
+	}
+	return uint64(float64(c.storeBytes) * (1 - max(0, share)))
+}
+
+// skipDisplaced returns the position after which a part has as many messages as the log keeps. The copy still has the
+// messages that those after its end have displaced.
+func (r *Reader) skipDisplaced(ctx context.Context, p *part, after uint64, kept int64) (uint64, error) {
+	if p.copied.first == 0 || p.waiting <= kept {
+		return after, nil
+	}
+	positions := []uint64{after}
+	err := r.sizes(ctx, p, max(after, p.since), func(seq uint64, _ int) { positions = append(positions, seq) })
+	return positions[max(0, len(positions)-1-int(kept))], err
+}
+
+// sizes calls each with the position and size of every message of a part after a position.
+func (r *Reader) sizes(ctx context.Context, p *part, after uint64, each func(seq uint64, size int)) (err error) {
+	for left := 1; left > 0; {
+		query := readcopy.Query{Subject: p.subject, After: after, Count: rangeMessages, Bytes: rangeBytes}
+		result := r.config.Copy.Read(ctx, query)[0]
+		for _, m := range result.Messages {
+			after = m.Seq
+			each(m.Seq, len(m.Data))
+		}
+		if left = result.Left; left == 0 {
+			after = max(after, result.Upto)
+		}
+	}
+	for left := uint64(1); left > 0 && err == nil; {
+		left, err = r.client.GetRange(ctx, p.subject, after, rangeMessages, rangeBytes, func(d streams.Direct) {
+			after = d.Seq
+			each(d.Seq, len(d.Message().Data))
+		})
+	}
+	return err
+}

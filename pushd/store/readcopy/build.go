@@ -1,0 +1,254 @@
+package readcopy
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
+)
+
+const (
+	// The copy leaves this much of the disk free, or a fifth of a small disk. That is twice the level at which the node
+	// warns of a full disk.
+	reserveMax = 2 << 30
+	// slowSegments is the size, in segments, from which the part of the log that lacks a copy is a problem.
+	slowSegments = 16
+	retryAfter   = 10 * time.Second
+)
+
+// builder is the state of Run.
+type builder struct {
+	*Copy
+	loaded    bool
+	lacksRoom bool
+	refreshed uint64 // the position from which refresh continues
+	compacted int64  // the size after refresh has last reached the end; tiny messages are larger than in the log
+}
+
+// Run keeps the files up to date until ctx is done.
+func (c *Copy) Run(ctx context.Context) {
+	if c.config.Dir == "" {
+		return
+	}
+	b := builder{Copy: c}
+	for ctx.Err() == nil {
+		c.writing.Lock()
+		again, err := b.step(ctx)
+		c.writing.Unlock()
+		if err != nil && ctx.Err() == nil {
+			c.report("the read copy of the store cannot be written, so returning users wait longer: %v", err)
+			streams.Sleep(ctx, retryAfter)
+		}
+		if !again {
+			select {
+			case <-ctx.Done():
+			case <-c.wake:
+			}
+		}
+	}
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	if c.stale.Load() {
+		_ = c.remove() // the next process checks the files too
+	}
+	c.tail.setActive(false)
+	c.release()
+	c.closed = true
+}
+
+func (c *Copy) report(format string, args ...any) { c.status.Store(new(fmt.Sprintf(format, args...))) }
+
+// step copies at most one segment from the log. again says that more work is waiting.
+func (b *builder) step(ctx context.Context) (again bool, err error) {
+	info := b.log.Info()
+	if !b.log.Ready() || !streams.HasLeader(info) || streams.PauseOf(info) != nil {
+		return false, nil
+	}
+	if err := b.validate(ctx, info); err != nil {
+		return false, err
+	}
+	b.expire(info)
+	missing := b.missingRoom(info)
+	b.lacksRoom = missing > 0
+	if b.lacksRoom && b.isNeeded(info) {
+		b.report("the disk is too small for the read copy of the store, so returning users wait longer: free %s, or lower inbox.bytes_max", units.Bytes(missing))
+		return false, b.remove()
+	}
+	b.tail.setActive(b.isNeeded(info))
+	if err := b.writeTail(); err != nil {
+		return false, err
+	}
+	lacking := b.lackingBytes(info)
+	if lacking > slowSegments*int64(b.config.SegmentBytes) {
+		b.report("the read copy of the store is being built, and %s are left; until then, returning users wait longer", units.Bytes(lacking))
+	} else {
+		b.status.Store(nil)
+	}
+	var next *batch
+	switch missingUpto := b.missingUpto(); {
+	case missingUpto > b.contents.upto:
+		next, err = b.scan(ctx, b.contents.upto, missingUpto, nil)
+		if err == nil && len(next.records) < b.config.SegmentBytes && next.after == b.contents.end() && b.tail.prepend(next) {
+			return false, nil
+		}
+	case b.isWasteful(info):
+		next, err = b.refresh(ctx)
+	}
+	if next == nil || err != nil {
+		return false, err
+	}
+	return true, b.write(next, keptOf(info))
+}
+
+// writeTail writes the tail's full batch, even if the copy lacks earlier messages. Those are then all that must be read
+// from the log again, which takes longer than storing them.
+func (c *Copy) writeTail() error {
+	if b := c.tail.takeFull(c.contents.end()); b != nil {
+		return c.write(b, keptOf(c.log.Info()))
+	}
+	return nil
+}
+
+// missingUpto returns the end of the first range that the copy lacks.
+func (b *builder) missingUpto() uint64 {
+	for _, s := range b.contents.segments {
+		if s.after > b.contents.upto {
+			return s.after
+		}
+	}
+	return b.tail.start(b.log.Last())
+}
+
+// validate leaves contents that match the log, and may be empty.
+func (b *builder) validate(ctx context.Context, info *jetstream.StreamInfo) (err error) {
+	switch identity := b.contents.identity; {
+	case b.stale.Load() || identity != 0 && identity != identityOf(info):
+		err = b.remove()
+	case !b.loaded:
+		b.tail.suspect(info.State.LastSeq)
+		err = b.load(ctx, info)
+	}
+	if err != nil {
+		return err
+	}
+	b.loaded = true
+	if b.contents.identity == 0 {
+		first := max(1, info.State.FirstSeq)
+		b.replace(contents{identity: identityOf(info), first: first, upto: first - 1})
+	}
+	return nil
+}
+
+// expire follows the log's limits on age and size.
+func (b *builder) expire(info *jetstream.StreamInfo) {
+	next := b.contents
+	if info.State.FirstSeq <= next.first {
+		return
+	}
+	next.first = info.State.FirstSeq
+	if head, _ := b.tail.head(next.upto); head.upto < next.first { // otherwise the tail would be read again at each poll
+		next.upto = max(next.upto, next.first-1)
+	}
+	next.segments = slices.DeleteFunc(slices.Clone(next.segments), func(s *segment) bool { return s.upto < next.first })
+	next.advance()
+	b.replace(next)
+}
+
+// lackingBytes estimates the size of the messages that the node has passed and not copied.
+func (b *builder) lackingBytes(info *jetstream.StreamInfo) int64 {
+	s, last := &info.State, b.log.Last()
+	if last <= b.contents.upto || s.Msgs == 0 {
+		return 0
+	}
+	return int64(min(last-b.contents.upto, s.Msgs) * (s.Bytes / s.Msgs))
+}
+
+// missingRoom returns by how much the complete copy would cut into the reserve. To return, it needs a quarter more.
+func (b *builder) missingRoom(info *jetstream.StreamInfo) int64 {
+	free, total := b.config.Disk(filepath.Dir(b.config.Dir))
+	size := int64(info.State.Bytes)
+	if b.lacksRoom {
+		size += size / 4
+	}
+	return min(reserveMax, total/5) + max(0, size-b.contents.bytes()) - free
+}
+
+// isWasteful reports whether the segments hold too many messages that newer ones of their subject have displaced.
+func (b *builder) isWasteful(info *jetstream.StreamInfo) bool {
+	limit := 2 * int64(info.State.Bytes)
+	if most := info.Config.MaxBytes; most > 0 {
+		limit = min(limit, most+most/8)
+	}
+	size := b.contents.bytes()
+	b.compacted = min(b.compacted, size)
+	return size > max(limit, b.compacted+b.compacted/8)+2*int64(b.config.SegmentBytes)
+}
+
+// refresh copies the range of the next segments from the log again.
+func (b *builder) refresh(ctx context.Context) (*batch, error) {
+	segments := b.contents.segments
+	segments = segments[max(0, slices.IndexFunc(segments, func(s *segment) bool { return s.after >= b.refreshed })):]
+	next, err := b.scan(ctx, segments[0].after, b.contents.upto, segments)
+	if err != nil {
+		return nil, err
+	}
+	b.refreshed = next.upto
+	if next.upto == b.contents.upto {
+		b.compacted = b.contents.bytes()
+	}
+	return next, nil
+}
+
+var errBatchFull = errors.New("the batch is full")
+
+// scan reads the log after a position, until it has a segment or has reached upto. If the batch is to replace
+// segments, it ends where one of them does.
+func (c *Copy) scan(ctx context.Context, after, upto uint64, replaced []*segment) (*batch, error) {
+	b := newBatch(after)
+	var m store.Message
+	err := c.client.Scan(ctx, streams.Range{Stream: streams.Messages, After: after, Upto: upto}, func(r *streams.Record) error {
+		for ; len(replaced) > 0 && r.Seq > replaced[0].upto; replaced = replaced[1:] {
+			if len(b.records) >= c.config.SegmentBytes/2 {
+				b.upto = replaced[0].upto
+				return errBatchFull
+			}
+		}
+		if err := c.writeTail(); err != nil {
+			return err
+		}
+		m.Seq, m.Time = r.Seq, max(0, streams.FirstStored(r.Header, r.Time).UnixMilli())
+		streams.ReadMessage(&m, r.Subject, r.Header, r.Data)
+		b.add(r.Subject, &m, r.Time)
+		if replaced == nil && len(b.records) >= c.config.SegmentBytes {
+			return errBatchFull
+		}
+		return nil
+	})
+	switch {
+	case errors.Is(err, errBatchFull):
+	case err != nil:
+		return nil, err
+	case b.upto < upto: // the rest was deleted, or the leader lags behind this node
+		_, next, err := c.client.GetFromLeader(ctx, streams.Messages, streams.NextOf(">", b.upto))
+		if err != nil || next <= upto {
+			return nil, cmp.Or(err, store.ErrUnavailable)
+		}
+		b.upto = upto
+	}
+	info, err := c.client.LeaderInfo(ctx, streams.Messages)
+	if err != nil {
+		return nil, err
+	}
+	c.tail.suspect(info.State.LastSeq)
+	c.dropErased(b)
+	return b, nil
+}

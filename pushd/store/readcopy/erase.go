@@ -1,0 +1,106 @@
+package readcopy
+
+import (
+	"context"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
+)
+
+// hiddenFor is longer than an erasure may take.
+const hiddenFor = time.Hour
+
+// Hide makes the reads of a subject go to the log, which has deleted its messages before Erase does.
+func (c *Copy) Hide(subject string) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	maps.DeleteFunc(c.hidden, func(_ string, since time.Time) bool { return time.Since(since) > hiddenFor })
+	c.hidden[subject] = time.Now()
+}
+
+// erasure is a call of Erase.
+type erasure struct {
+	covers func(seq uint64, subject []byte) bool
+	upto   uint64 // it covers no later position
+	at     time.Time
+}
+
+// dropErased removes the erased messages that a lagging replica has still delivered.
+func (c *Copy) dropErased(b *batch) {
+	c.erasures = slices.DeleteFunc(c.erasures, func(e erasure) bool { return time.Since(e.at) > streams.StallMax })
+	for _, e := range c.erasures {
+		if b.after < e.upto {
+			b.keys = slices.DeleteFunc(b.keys, func(key uint64) bool {
+				seq, subject, _ := b.record(key)
+				return e.covers(seq, subject)
+			})
+		}
+	}
+}
+
+// Erase removes the messages that the log of erasures covers up to an entry, from the files and from memory. All of them
+// lie before upto. If that fails, it deletes the whole copy. An error means that messages may still be on the disk.
+func (c *Copy) Erase(ctx context.Context, entry, upto uint64, covers func(seq uint64, subject []byte) bool) error {
+	if c.config.Dir == "" {
+		return nil
+	}
+	c.writing.Lock()
+	defer c.writing.Unlock()
+	if c.closed {
+		return store.ErrUnavailable
+	}
+	c.erasures = append(c.erasures, erasure{covers, upto, time.Now()})
+	c.tail.update(func() { c.tail.open, c.tail.full, c.tail.from = nil, nil, upto })
+	c.config.Erased = entry
+	if c.contents.identity == 0 { // the files have not been opened
+		return c.remove()
+	}
+	for _, s := range slices.Clone(c.contents.segments) {
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		if c.eraseIn(s, covers) != nil {
+			return c.remove()
+		}
+	}
+	if c.stale.Load() || len(c.contents.segments) == 0 || c.writeLabel(c.contents.identity) != nil {
+		return c.remove()
+	}
+	return nil
+}
+
+// eraseIn writes a segment again if it has a covered message.
+func (c *Copy) eraseIn(s *segment, covers func(seq uint64, subject []byte) bool) error {
+	file, err := s.readAt(0, s.size)
+	if err != nil {
+		return err
+	}
+	blocks, affected := make([]*block, len(s.index)), false
+	for i := range blocks {
+		b, err := s.block(i, file)
+		if err != nil {
+			return err
+		}
+		for len(b.entries) > 0 && covers(b.entries[0].seq, []byte(b.subject)) {
+			b.entries, affected = b.entries[1:], true
+		}
+		blocks[i] = b
+	}
+	if !affected {
+		return nil
+	}
+	rest := &batch{span: s.span}
+	for _, b := range blocks {
+		for _, e := range b.entries {
+			m, err := b.message(e)
+			if err != nil {
+				return err
+			}
+			rest.addMessage(b.subject, &m)
+		}
+	}
+	return c.write(rest, len(rest.keys))
+}

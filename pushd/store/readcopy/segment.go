@@ -1,0 +1,246 @@
+package readcopy
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"os"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
+)
+
+// A segment file consists of a block for each subject, an index and a footer. Numbers are little-endian or varints.
+//
+//	block      length and checksum of the directory (4 + 4 bytes), the directory, and the bodies of the messages
+//	directory  the subject with its length, then each message's position minus "after" and the length of its body
+//	body       checksum (4), time, expiry, stamp (8), data
+//	index      8 bytes for each block: the hash of its subject, then its offset; sorted, like the blocks
+//	footer     after, upto, newest, number of blocks (8 each), and the checksum of the index and these fields (4)
+const (
+	blockHead   = 8
+	footerBytes = 4*8 + 4
+	readAhead   = 8 << 10 // of a block; most need no second read
+)
+
+var (
+	errDamaged = errors.New("a checksum or length is wrong")
+	le         = binary.LittleEndian
+	castagnoli = crc32.MakeTable(crc32.Castagnoli)
+)
+
+func checksum(b []byte) uint32 { return crc32.Checksum(b, castagnoli) }
+
+func hashOf(subject string) uint32 { return uint32(store.Hash([]byte(subject)) >> 16) }
+
+// span is the range of the log that a segment covers.
+type span struct {
+	after, upto uint64
+	newest      int64 // the latest time at which one of its records was stored, in ns since 1970
+}
+
+func (s span) fileName() string { return fmt.Sprintf("%016x-%016x%s", s.after, s.upto, segmentSuffix) }
+
+type segment struct {
+	span
+	file      *os.File
+	size      int64
+	index     []uint64
+	blocksEnd int64
+}
+
+func openSegment(path string) (*segment, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	s := &segment{file: f}
+	if err := s.readIndex(); err != nil {
+		f.Close()
+		return nil, fmt.Errorf("%s: %w", path, err)
+	}
+	return s, nil
+}
+
+func (s *segment) readIndex() error {
+	info, err := s.file.Stat()
+	if err != nil {
+		return err
+	}
+	s.size = info.Size()
+	footer, err := s.readAt(s.size-footerBytes, footerBytes)
+	if err != nil {
+		return err
+	}
+	s.span = span{le.Uint64(footer), le.Uint64(footer[8:]), int64(le.Uint64(footer[16:]))}
+	blocks := min(le.Uint64(footer[24:]), uint64(s.size))
+	s.blocksEnd = s.size - footerBytes - 8*int64(blocks)
+	end, err := s.readAt(s.blocksEnd, s.size-4-s.blocksEnd)
+	if err != nil {
+		return err
+	}
+	if checksum(end) != le.Uint32(footer[32:]) {
+		return errDamaged
+	}
+	s.index = make([]uint64, blocks)
+	for i := range s.index {
+		s.index[i] = le.Uint64(end[8*i:])
+	}
+	return nil
+}
+
+func (s *segment) readAt(offset, n int64) ([]byte, error) {
+	if offset < 0 || n < 0 || offset+n > s.size {
+		return nil, errDamaged
+	}
+	b := make([]byte, n)
+	_, err := s.file.ReadAt(b, offset)
+	return b, err
+}
+
+// find returns nil if the segment has no message of a subject.
+func (s *segment) find(hash uint32, subject string) (*block, error) {
+	i, _ := slices.BinarySearch(s.index, uint64(hash)<<32)
+	for ; i < len(s.index) && uint32(s.index[i]>>32) == hash; i++ {
+		b, err := s.block(i, nil)
+		if err != nil || b.subject == subject {
+			return b, err
+		}
+	}
+	return nil, nil
+}
+
+// block holds the messages of one subject in one segment.
+type block struct {
+	segment *segment
+	offset  int64
+	loaded  []byte // its first bytes
+	subject string
+	entries []entry // the oldest first
+}
+
+type entry struct {
+	seq          uint64
+	offset, size int64 // of the body, within the block
+}
+
+// block reads the directory of the block with an index. file is the content of the whole segment, or nil.
+func (s *segment) block(i int, file []byte) (b *block, err error) {
+	b = &block{segment: s, offset: int64(uint32(s.index[i]))}
+	end := s.blocksEnd
+	if i+1 < len(s.index) {
+		end = int64(uint32(s.index[i+1]))
+	}
+	switch {
+	case end < b.offset+blockHead || end > s.blocksEnd:
+		err = errDamaged
+	case file != nil:
+		b.loaded = file[b.offset:end]
+	default:
+		b.loaded, err = s.readAt(b.offset, min(readAhead, end-b.offset))
+	}
+	if err == nil {
+		err = b.readDirectory()
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s at %d: %w", s.file.Name(), b.offset, err)
+	}
+	return b, nil
+}
+
+func (b *block) read(offset, n int64) ([]byte, error) {
+	if n >= 0 && offset >= 0 && offset+n <= int64(len(b.loaded)) {
+		return b.loaded[offset : offset+n : offset+n], nil
+	}
+	return b.segment.readAt(b.offset+offset, n)
+}
+
+func (b *block) readDirectory() error {
+	directory, err := b.read(blockHead, int64(le.Uint32(b.loaded)))
+	if err != nil {
+		return err
+	}
+	d, offset := decoder{rest: directory}, int64(blockHead+len(directory))
+	b.subject = string(d.bytes())
+	for len(d.rest) > 0 {
+		e := entry{b.segment.after + d.uint(), offset, int64(uint32(d.uint()))}
+		b.entries, offset = append(b.entries, e), offset+e.size
+	}
+	if d.failed || checksum(directory) != le.Uint32(b.loaded[4:]) {
+		return errDamaged
+	}
+	return nil
+}
+
+// trim keeps at most the newest n entries after a position.
+func (b *block) trim(after uint64, n int) {
+	b.entries = b.entries[max(0, len(b.entries)-n):]
+	for len(b.entries) > 0 && b.entries[0].seq <= after {
+		b.entries = b.entries[1:]
+	}
+}
+
+func (b *block) message(e entry) (store.Message, error) {
+	body, err := b.read(e.offset, e.size)
+	if err != nil {
+		return store.Message{}, err
+	}
+	return decodeBody(b.subject, e.seq, body)
+}
+
+func appendBody(dst []byte, m *store.Message) []byte {
+	start := len(dst)
+	dst = binary.AppendUvarint(append(dst, 0, 0, 0, 0), uint64(m.Time))
+	dst = binary.AppendUvarint(dst, uint64(m.Until))
+	dst = append(le.AppendUint64(dst, m.Stamp), m.Data...)
+	le.PutUint32(dst[start:], checksum(dst[start+4:]))
+	return dst
+}
+
+// decodeBody returns a message whose Data points into body.
+func decodeBody(subject string, seq uint64, body []byte) (m store.Message, err error) {
+	if len(body) < 4 || checksum(body[4:]) != le.Uint32(body) {
+		return m, errDamaged
+	}
+	streams.ReadMessage(&m, subject, nil, nil)
+	d := decoder{rest: body[4:]}
+	m.Seq, m.Time, m.Until = seq, int64(d.uint()), int64(d.uint())
+	if len(d.rest) < 8 {
+		return m, errDamaged
+	}
+	m.Stamp, m.Data = le.Uint64(d.rest), d.rest[8:]
+	return m, nil
+}
+
+// decoder returns zero values from its first failure on.
+type decoder struct {
+	rest   []byte
+	failed bool
+}
+
+func (d *decoder) uint() uint64 {
+	n, length := binary.Uvarint(d.rest)
+	if length <= 0 {
+		*d = decoder{failed: true}
+		return 0
+	}
+	d.rest = d.rest[length:]
+	return n
+}
+
+func (d *decoder) bytes() []byte {
+	n := d.uint()
+	if n > uint64(len(d.rest)) {
+		*d = decoder{failed: true}
+		return nil
+	}
+	b := d.rest[:n:n]
+	d.rest = d.rest[n:]
+	return b
+}
+
+func appendBytes[T string | []byte](dst []byte, b T) []byte {
+	return append(binary.AppendUvarint(dst, uint64(len(b))), b...)
+}

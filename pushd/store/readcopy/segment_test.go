@@ -1,0 +1,91 @@
+package readcopy
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
+)
+
+func batchOf(subjects ...string) *batch {
+	b := newBatch(100)
+	for i, subject := range subjects {
+		b.add(subject, &store.Message{Seq: uint64(101 + i), To: []byte("x"), Data: fmt.Append(nil, i)}, time.Unix(1, 0))
+	}
+	return b
+}
+
+func contentsOf(t testing.TB, file []byte) (*contents, error) {
+	path := filepath.Join(t.TempDir(), "file")
+	if err := os.WriteFile(path, file, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s, err := openSegment(path)
+	if err != nil {
+		return nil, err
+	}
+	t.Cleanup(func() { s.file.Close() })
+	return &contents{first: 1, upto: s.upto, segments: []*segment{s}}, nil
+}
+
+func texts(c *contents, subject string) (all string, err error) {
+	result, err := c.read(&request{Query: Query{Subject: subject, Count: 10, Bytes: 100}, keep: 10}, newBatch(c.upto))
+	for _, m := range result.Messages {
+		all += string(m.Data)
+	}
+	return all, err
+}
+
+func TestSubjectsWithOneHashStayApart(t *testing.T) {
+	var a, b string
+	for i, seen := 0, map[uint32]string{}; a == ""; i++ {
+		b = fmt.Sprint("push.u.", i*7919)
+		a, seen[hashOf(b)] = seen[hashOf(b)], b
+	}
+	c, err := contentsOf(t, batchOf(b, a, b, "push.u.x", a, b).encode(10))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for subject, want := range map[string]string{a: "14", b: "025", "push.u.x": "3", "push.u.y": ""} {
+		if got, err := texts(c, subject); got != want || err != nil {
+			t.Errorf("%s: got %q and %v, want %q", subject, got, err, want)
+		}
+	}
+}
+
+func TestNoDamagedByteChangesAResult(t *testing.T) {
+	file := batchOf("push.u.a", "push.g.b", "push.u.a").encode(10)
+	for i := range file {
+		file[i] ^= 0x41
+		c, err := contentsOf(t, file)
+		file[i] ^= 0x41
+		if err != nil {
+			continue
+		}
+		a, errA := texts(c, "push.u.a")
+		b, errB := texts(c, "push.g.b")
+		if errA == nil && a != "02" || errB == nil && b != "1" || errA == nil && errB == nil {
+			t.Errorf("byte %d: got %q and %q", i, a, b)
+		}
+	}
+}
+
+func FuzzSegment(f *testing.F) {
+	f.Add(batchOf("push.u.a", "push.g.b", "push.u.a").encode(10))
+	f.Fuzz(func(t *testing.T, file []byte) {
+		if c, err := contentsOf(t, file); err == nil {
+			if got, _ := texts(c, "push.u.a"); len(got) > len(file) {
+				t.Errorf("got %q", got)
+			}
+		}
+		if r, ok := decodeRequest(file); ok {
+			if again, _ := decodeRequest(r.encode()); again != r {
+				t.Errorf("got %+v, want %+v", again, r)
+			}
+		}
+		decodeResult("push.u.a", file)
+	})
+}

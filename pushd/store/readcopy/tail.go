@@ -1,0 +1,124 @@
+package readcopy
+
+import (
+	"sync"
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
+)
+
+// tail holds the messages that follow the segments. It gets them as the node reads them anyway, so that few must be read
+// a second time. It holds at most two batches, and what it drops is copied from the log.
+type tail struct {
+	mu     sync.Mutex
+	active bool
+	from   uint64 // earlier records may have been erased since the node got them
+	open   *batch // only grows
+	full   *batch
+
+	// The log may have displaced a message before it was copied. Only the number of its subject's newer messages then
+	// shows the loss, so the log must be read too until the copy has them all; see msglog/hole.go.
+	suspectUpto uint64
+}
+
+// Add is msglog.Config.Read.
+func (c *Copy) Add(after uint64, subject string, m *store.Message, storedAt time.Time) {
+	t := &c.tail
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if m.AfterHole {
+		t.suspectUpto = max(t.suspectUpto, m.Seq+1)
+	}
+	if !t.active || after < t.from {
+		return
+	}
+	if t.open == nil || t.open.upto != after {
+		t.open = newBatch(after)
+	}
+	t.open.add(subject, m, storedAt)
+	if len(t.open.records) >= c.config.SegmentBytes {
+		t.open, t.full = nil, t.open
+		c.Wake()
+	}
+}
+
+// update changes the tail under its lock.
+func (t *tail) update(change func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	change()
+}
+
+// setActive(false) also forgets all messages.
+func (t *tail) setActive(active bool) {
+	t.update(func() {
+		t.active = active
+		if !active {
+			t.open, t.full = nil, nil
+		}
+	})
+}
+
+// reset forgets all positions too, because the log may use them again. The next scan finds what is suspect.
+func (t *tail) reset() {
+	t.setActive(false)
+	t.update(func() { t.from, t.suspectUpto = 0, 0 })
+}
+
+// suspect notes that messages up to a position may have displaced some that the copy lacks.
+func (t *tail) suspect(upto uint64) { t.update(func() { t.suspectUpto = max(t.suspectUpto, upto) }) }
+
+// head returns the open batch if it continues the segments, and otherwise an empty one. complete says that the two
+// show every loss.
+func (t *tail) head(segmentsUpto uint64) (b batch, complete bool) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	b = *newBatch(segmentsUpto)
+	if t.open != nil && t.open.after == segmentsUpto {
+		b = *t.open
+	}
+	return b, b.upto >= t.suspectUpto
+}
+
+// takeFull returns the full batch, or nil. It drops the batches that begin before the end of the segments.
+func (t *tail) takeFull(end uint64) (b *batch) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.open != nil && t.open.after < end {
+		t.open = nil
+	}
+	if t.full != nil && t.full.after >= end {
+		b = t.full
+	}
+	t.full = nil
+	return b
+}
+
+// start returns the position up to which the log must be copied before the tail fits. last is the node's position.
+func (t *tail) start(last uint64) uint64 {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch {
+	case t.full != nil:
+		return t.full.after
+	case t.open != nil:
+		return t.open.after
+	case t.active:
+		return last
+	}
+	return 0
+}
+
+// prepend puts a batch that is too small for a segment before the open one. It is false if a full batch follows it.
+func (t *tail) prepend(b *batch) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.full != nil {
+		return false
+	}
+	if t.open != nil && t.open.after == b.upto {
+		b.join(t.open)
+	}
+	t.open = b
+	return true
+}
