@@ -18,8 +18,9 @@ func UnservedShare(s *pushdapi.Stats) float64 {
 			all = pushdapi.AddToSketch(all, failure.Users...)
 		}
 		intended := failure.Kind == pushdapi.RequestBlocked || failure.Reason == "kicked"
-		// Short sessions lose nothing by themselves. Those that the node ends count as RequestClose.
-		if e == nil || e.requests != "" || intended || routine(failure.SeriesKey) || failure.Kind == pushdapi.RequestLoop {
+		// These clients get their messages. Short sessions that the node ends count as RequestClose.
+		served := failure.Kind == pushdapi.RequestLoop || failure.Kind == pushdapi.RequestUnacked
+		if e == nil || e.requests != "" || intended || served || routine(failure.SeriesKey) {
 			continue
 		}
 		all = pushdapi.AddToSketch(all, failure.Users...)

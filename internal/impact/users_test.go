@@ -188,7 +188,8 @@ func TestGuardCountsTheReceiversOfRefusedMessages(t *testing.T) {
 	s := &pushdapi.Stats{}
 	s.Online = map[string]pushdapi.Online{"": {Users: 24}}
 	s.Failures = []pushdapi.Series{{SeriesKey: key{Kind: pushdapi.RequestUnsent, Reason: "refused"}, Users: sketchOf(6)},
-		{SeriesKey: key{Kind: pushdapi.RequestLoop, Reason: "gone"}, Users: sketchOf(12)}} // these users have lost nothing
+		{SeriesKey: key{Kind: pushdapi.RequestLoop, Reason: "gone"}, Users: sketchOf(12)}, // these and the next have lost nothing
+		{SeriesKey: key{Kind: pushdapi.RequestUnacked, Reason: "timeout"}, Users: sketchOf(12)}}
 	if got := UnservedShare(s); got != 0.25 {
 		t.Errorf("got %v, want 6 of 24 users", got)
 	}
