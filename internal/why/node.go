@@ -15,7 +15,10 @@ func (f *facts) node(others float64) Candidate {
 	if waited := max(f.w.Queue.OldestSeconds, f.w.Conn.LateSeconds, f.w.Conn.UnackedSeconds); waited > 5*f.w.Loop.Late.P99 || f.brief() {
 		late *= 1 - 0.7*others
 	}
-	late = max(late, f.justLate()*(1-others)) // a little excuses nobody
+	late = max(late, f.justLate()*(1-others))                                                   // a little excuses nobody
+	if f.age() > 10*(f.w.Loop.Late.P99+f.w.Process.StandstillSeconds+f.w.Conn.NodeStandstill) { // the cause was not in sight
+		late = min(late, ScoreWeak)
+	}
 	c := Candidate{Kind: Node, Score: max(late, buffer, held), Evidence: f.nodeEvidence()}
 	switch {
 	case f.delayedBy(pushdapi.DelayPaced) > 0:

@@ -69,6 +69,9 @@ func (f *facts) losses() (kind Kind, cause, text string) {
 			sentences = append(sentences, fmt.Sprintf("The client missed messages %s ago, and was sent a gap: %s.", ago, cmp.Or(gapCauses()[h.Reason], h.Reason)))
 		case h.Kind == pushdapi.RequestDeliver && f.drops == 0:
 			sentences = append(sentences, fmt.Sprintf("Its queue began to drop messages %s ago, with the reason %q.", ago, h.Reason))
+		case h.Kind == pushdapi.RequestUnacked && f.age() == 0:
+			kind, cause = cmp.Or(kind, Client), cmp.Or(cause, Unacked)
+			sentences = append(sentences, fmt.Sprintf("The client has not acknowledged a stored message for %s, so it gets that message again at each connect.", ago))
 		default:
 			continue
 		}

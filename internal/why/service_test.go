@@ -27,4 +27,16 @@ func TestVerdictFollowsTheMeasureOfService(t *testing.T) {
 	f(0, pushdapi.Harm{Kind: pushdapi.RequestResume, Reason: "replay.ttl", Seconds: 4}, Lost, "replay.ttl", "gap")
 	f(0, pushdapi.Harm{Kind: pushdapi.RequestDeliver, Reason: "overflow", Seconds: 8}, Lost, "overflow", "drop")
 	f(0, pushdapi.Harm{Kind: pushdapi.RequestDelay, Reason: pushdapi.DelayQueue, Seconds: 8}, Healthy, "", "not delayed")
+	f(0, pushdapi.Harm{Kind: pushdapi.RequestUnacked, Reason: "timeout", Seconds: 12}, Client, Unacked, "not acknowledged", "12 s")
+}
+
+func TestNodeIsNotBlamedForFarMoreThanItsDelay(t *testing.T) {
+	judge := func(wait float64) Kind {
+		return Judge(seen(func(w *pushdapi.Watched) {
+			w.WaitSeconds, w.Loop.LateMean, w.Loop.Late.P99, w.Process.CPUSeconds, w.Process.RunQueueSeconds = wait, 0.1, 0.2, 0.1, 4.7
+		})).Kind
+	}
+	if near, far := judge(1), judge(9); near != Node || far != Unsure {
+		t.Errorf("got %s and %s", near, far)
+	}
 }

@@ -87,6 +87,7 @@ const (
 const (
 	Slow    = "slow"    // client: reads, less than is sent
 	Stalled = "stalled" // client: takes nothing
+	Unacked = "unacked" // client: does not acknowledge stored messages
 
 	Loss   = "loss"   // network: segments are lost
 	Full   = "full"   // network: carries less than is sent

@@ -1,6 +1,10 @@
 package service
 
-import "math"
+import (
+	"math"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
 
 const (
 	// ackMS is the time that a client has to acknowledge a stored message.
@@ -14,28 +18,41 @@ const (
 // It is not safe for concurrent use.
 type Unacked struct {
 	acking  [math.MaxUint8 + 1]bool // by application ID
-	since   map[uint32]uint32       // by slot: the write of its oldest unacknowledged message, or its last report
+	waits   map[uint32]wait         // by slot
 	sweptAt uint32
+}
+
+type wait struct {
+	since uint32 // the write of the oldest unacknowledged message
+	due   uint32 // of the next report
 }
 
 // Written records that a stored message was written to a connection.
 func (u *Unacked) Written(slot uint32, app uint8, now uint32) {
-	if _, waits := u.since[slot]; u.acking[app] && !waits && len(u.since) < unackedMax {
-		u.since[slot] = now
+	if _, waits := u.waits[slot]; u.acking[app] && !waits && len(u.waits) < unackedMax {
+		u.waits[slot] = wait{now, now + ackMS}
 	}
 }
 
 // Acked records an acknowledgement.
 func (u *Unacked) Acked(slot uint32, app uint8) {
-	if u.since == nil {
-		u.since = map[uint32]uint32{}
+	if u.waits == nil {
+		u.waits = map[uint32]wait{}
 	}
 	u.acking[app] = true
 	u.Remove(slot)
 }
 
 // Remove forgets a connection.
-func (u *Unacked) Remove(slot uint32) { delete(u.since, slot) }
+func (u *Unacked) Remove(slot uint32) { delete(u.waits, slot) }
+
+// Harms describes a connection whose acknowledgement is overdue, or returns nil.
+func (u *Unacked) Harms(slot, now uint32) []pushdapi.Harm {
+	if w, waits := u.waits[slot]; waits && now-w.since >= ackMS {
+		return []pushdapi.Harm{{Kind: pushdapi.RequestUnacked, Reason: "timeout", Seconds: float64(now-w.since) / 1000}}
+	}
+	return nil
+}
 
 // Sweep reports each overdue connection, and again every ackMS. Call it at each tick.
 func (u *Unacked) Sweep(now uint32, report func(slot uint32)) {
@@ -43,9 +60,9 @@ func (u *Unacked) Sweep(now uint32, report func(slot uint32)) {
 		return
 	}
 	u.sweptAt = now
-	for slot, since := range u.since {
-		if now-since >= ackMS {
-			u.since[slot] = now
+	for slot, w := range u.waits {
+		if int32(now-w.due) >= 0 {
+			u.waits[slot] = wait{w.since, now + ackMS}
 			report(slot)
 		}
 	}

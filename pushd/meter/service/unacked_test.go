@@ -31,11 +31,14 @@ func TestConnectionIsReportedUntilItAcknowledges(t *testing.T) {
 	after(5, 2, 3)
 	u.Remove(3)
 	after(20, 2, 2)
+	if harms := u.Harms(2, now); len(harms) != 1 || harms[0].Seconds != 30 || u.Harms(1, now) != nil {
+		t.Errorf("got %+v", harms)
+	}
 	u.Acked(2, acking)
 	after(60)
 
 	for slot := range uint32(2 * unackedMax) {
 		u.Written(slot, acking, now)
 	}
-	expect(t, "watched connections", len(u.since), unackedMax)
+	expect(t, "watched connections", len(u.waits), unackedMax)
 }

@@ -131,9 +131,9 @@ func (r *Records) Settled(slot uint32, c *Conn, group string) {
 // Harms describes the ways in which a connection is not served now.
 func (r *Records) Harms(slot uint32, c *Conn) []pushdapi.Harm {
 	if !c.Is(flagUnserved) {
-		return nil
+		return r.unacked.Harms(slot, r.NowMS)
 	}
-	return r.unserved.Harms(slot, r.NowMS)
+	return append(r.unserved.Harms(slot, r.NowMS), r.unacked.Harms(slot, r.NowMS)...)
 }
 
 // UnservedUsers returns the users who are not served, as of the last second.
