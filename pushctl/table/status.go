@@ -23,16 +23,18 @@ const (
 // Status renders the verdict on a fleet: the harm to users, other problems, what could not be seen, and a line per component.
 func Status(r *health.Report, wide bool, st Style) []string {
 	left := fmt.Sprintf("%s  %s  %s messages/s", units.Plural(r.Nodes, "node"), units.Plural(r.Connections, "connection"), units.Count(int64(r.Published+0.5)))
-	verdict, entries := "healthy", statusEntries(r, wide, st)
+	verdict, mark, entries := "healthy", stateMark(r.State), statusEntries(r, wide, st)
 	if len(entries) > 0 {
 		verdict = units.Plural(len(entries), "problem")
 	} else if r.State == health.StateUnknown {
 		verdict = "incomplete view"
 	} else if len(r.Acknowledged) > 0 {
 		verdict = units.Plural(len(r.Acknowledged), "acknowledged incident")
+	} else if manyUnserved(r.Service) { // an incident opens only once that has lasted
+		verdict, mark = "users unserved, no incident yet", Warn
 	}
 	head := Sides(left, verdict)
-	lines := []string{st.Apply(Strong, left) + head[len(left):len(head)-len(verdict)] + st.Apply(stateMark(r.State), verdict), ""}
+	lines := []string{st.Apply(Strong, left) + head[len(left):len(head)-len(verdict)] + st.Apply(mark, verdict), ""}
 	for i, entry := range entries {
 		if i == statusProblems && !wide {
 			lines = append(lines, fmt.Sprintf("and %d more: pushctl status -o wide", len(entries)-i))
@@ -64,6 +66,11 @@ func Status(r *health.Report, wide bool, st Style) []string {
 		lines = append(lines, statusDifferences(r.Differences, st)...)
 	}
 	return lines
+}
+
+func manyUnserved(s *pushdapi.Service) bool {
+	const usersMin = 5
+	return s != nil && s.Unserved >= usersMin && 2*s.Unserved >= s.Users
 }
 
 // withTimely adds the share of the owed messages that arrived in time to the success rates, after that of deliveries.
