@@ -193,6 +193,9 @@ func refusalHint(e *keeperapi.Error, need keeperapi.Role) string {
 		if len(e.Refused) == 0 { // the keepers refused, not nodes
 			return ""
 		}
+		if strings.Contains(e.Refused[0].Reason, "the guard already fails") {
+			return "  nothing was changed; wait until pushctl status is healthy, or set the guard above the current level"
+		}
 		return "  nothing was changed; choose another value, or exclude these nodes with --on SCOPE"
 	case keeperapi.CodeFrozen:
 		return "  list freezes      pushctl knob freezes\n  unfreeze          pushctl knob thaw NAME     NAME as listed, or '*' for all"
