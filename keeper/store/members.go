@@ -102,7 +102,9 @@ func (s *Store) move(ctx context.Context, m Member, address string) error {
 func (s *Store) refuseCopy(c call) error {
 	old, in := s.member(c.ID)
 	moves := old.Address != c.Address
-	if !in || !moves && (!c.Fresh || c.Cluster == s.ident.cluster()) {
+	ours := c.Cluster == s.ident.cluster()
+	foreign := c.Cluster != "" && !ours && !c.Fresh // letIn names that cause
+	if !in || foreign || !moves && (!c.Fresh || ours) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(s.ctx, s.cfg.Timing.RPC/4) // the caller also waits for noteMove and letIn
