@@ -88,6 +88,14 @@ func open(cfg *config.Config, log *slog.Logger) (*member.Member, error) {
 	c := member.Config{Store: cfg.Store(), API: cfg.API, APIAdvertise: cfg.APIAdvertise, Socket: cfg.Socket, Log: log, Identity: identity.Dir(cfg.IdentityDir)}
 	c.Address = c.Identity.Advertised(cfg.APIAdvertise, cfg.APITLS.Cert)
 	c.UnknownVariables = cfg.UnknownVariables
+	if c.Identity != "" {
+		c.Store.Copied = func(address string) { // WatchReplaced finds the marker, and ends the process
+			log.Error("another keeper is running with this host's keys", "at", address)
+			if err := c.Identity.MarkCopy(); err != nil {
+				log.Error("cannot record that this machine is a copy; stop it", "err", err)
+			}
+		}
+	}
 	c.Certificates = map[string]*tlsfile.Source{}
 	if cfg.APITLS != (config.APITLS{}) {
 		files, err := tlsfile.Open(tlsfile.Files{Cert: cfg.APITLS.Cert, Key: cfg.APITLS.Key}, log)

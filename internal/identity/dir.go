@@ -29,7 +29,7 @@ const (
 	ItemsFile      = "items.json"        // of the first keeper, until it has set these configuration items
 	SettingsFile   = "settings.toml"     // of a new node, until the keepers have sent the item "settings"
 	AdoptFile      = "adopt"             // of the first keeper, until it has made a copied Raft log its own
-	ReplacedFile   = "replaced"          // see ErrReplaced and ErrRemoved
+	ReplacedFile   = "replaced"          // see ErrReplaced, ErrRemoved and ErrCopy
 	SurvivorFile   = "survivor"          // the address of the only keeper to use, until pushctl recover has finished
 	ReturnedFile   = "returned"          // of a keeper that has stopped a lost host, until pushctl recover has reported it
 	PassphraseFile = "backup-passphrase" // of a keeper, which gives it to joining hosts with a keeper

@@ -42,7 +42,7 @@ func (d Dir) markRemoved() error {
 }
 
 // CheckReplaced returns ErrReplaced if a keeper says so within a second, or has ever said so, and ErrRemoved if a
-// Renewer has learned of the host's removal. Otherwise, and for an empty Dir, it returns nil.
+// Renewer has learned of the host's removal, or ErrCopy after MarkCopy. Otherwise, and for an empty Dir, it returns nil.
 func (d Dir) CheckReplaced(ctx context.Context) error {
 	clients := keeperClients{}
 	defer clients.keepOnly(nil)
@@ -63,7 +63,7 @@ func (d Dir) ReplacedAt(ctx context.Context, address, hash string) bool {
 	return err == nil && response.Replaced
 }
 
-// WatchReplaced calls stop with ErrReplaced or ErrRemoved. It returns then, or when ctx ends. part is
+// WatchReplaced calls stop with an error of CheckReplaced. It returns then, or when ctx ends. part is
 // keeperapi.PartNode or PartKeeper. Only nodes stop in a fleet that is superseded, because they learn it from its keepers.
 func (d Dir) WatchReplaced(ctx context.Context, part string, stop func(error)) {
 	clients := keeperClients{}
@@ -88,6 +88,8 @@ func (d Dir) checkReplaced(ctx context.Context, clients keeperClients, node bool
 	var known error
 	if text, err := os.ReadFile(d.Path(ReplacedFile)); string(text) == removedText {
 		known = ErrRemoved // a recovery removes hosts too, so the keepers are still asked
+	} else if string(text) == copyText {
+		return d.copyError()
 	} else if err == nil {
 		return ErrReplaced
 	}

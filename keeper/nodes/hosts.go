@@ -9,6 +9,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/keeper/roles"
 )
@@ -31,6 +32,42 @@ func (s *session) claims(ctx context.Context) *keeperapi.Error {
 		return nil
 	}
 	return stillRuns(s.host, address)
+}
+
+// competesForHost explains the refusal of s while another machine has the host's live session, and otherwise returns nil.
+// The refusal is final only for a proven copy: never for a process at the host's recorded address, and never for a host
+// that has crashed and returns from elsewhere before its old session has timed out.
+func (s *session) competesForHost(ctx context.Context, old *session) *keeperapi.Error {
+	here, _, _ := net.SplitHostPort(s.from)
+	there, _, _ := net.SplitHostPort(old.from)
+	if s.host == "" || here == there {
+		return nil
+	}
+	refusal := &keeperapi.Error{Code: keeperapi.CodeExists, Node: s.host,
+		Message: "another machine, at " + there + ", is connected with the keys of the host " + s.host + ": stop the machine that is a copy of the other's disk"}
+	if old.outlives(s.join.Epoch) && !comesFrom(ctx, s.from, s.all.cfg.State.Trust().Hosts[s.host].Address) {
+		s.all.cfg.Log.Warn("a copy of a running host is told to stop", "host", s.host, "copy", here, "original", there)
+		refusal.Message = identity.ErrCopy.Error() + ": " + s.host + " is connected from " + there
+	}
+	return refusal
+}
+
+// rivalsMax limits the processes that a session remembers in outlives.
+const rivalsMax = 64
+
+// outlives reports whether the session was heard after the first call for another process. Frames that were under way
+// at that time prove nothing, so the first heartbeat interval does not count.
+func (s *session) outlives(epoch string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if first, met := s.rivals[epoch]; met {
+		return s.heard.Sub(first) > s.all.cfg.Timing.Beat
+	}
+	if s.rivals == nil || len(s.rivals) == rivalsMax {
+		s.rivals = map[string]time.Time{}
+	}
+	s.rivals[epoch] = time.Now()
+	return false
 }
 
 func stillRuns(host, address string) *keeperapi.Error {

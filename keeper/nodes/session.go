@@ -55,6 +55,7 @@ type session struct {
 	peers    *[]byte   // the last frame of them; only the writer's
 	checks   map[uint64]chan keeperapi.Checked
 	bye      bool
+	rivals   map[string]time.Time // by epoch: when another process first claimed this session's host
 }
 
 // Serve talks to the node behind conn, which said in the HTTP request that it
@@ -101,8 +102,9 @@ func (s *session) admit(ctx context.Context, in *bufio.Reader, h *keeperapi.Hell
 	if no := s.barred(); no != nil {
 		return no
 	}
-	if no := s.displaces(s.all.session(h.ID)); no != nil { // before the join overwrites the running node's record
-		return no
+	old := s.all.session(h.ID)
+	if no := s.displaces(old); no != nil { // before the join overwrites the running node's record
+		return cmp.Or(s.competesForHost(ctx, old), no)
 	}
 	if no := s.claims(ctx); no != nil {
 		return no

@@ -32,6 +32,8 @@ type Config struct {
 	Expect int
 	// Rejoin makes a member that was removed ask those of Join to let it in again, with its state.
 	Rejoin bool
+	// Copied is called once if this member runs on a copy of the state of a member that runs at address. It may be nil.
+	Copied func(address string)
 
 	Machine Machine
 	Log     *slog.Logger // nil = discard

@@ -257,6 +257,7 @@ type reply struct {
 	ID            string   `json:"id"`
 	Address       string   `json:"address"`
 	Cluster       string   `json:"cluster,omitempty"` // join: which one it is now in
+	Process       string   `json:"process,omitempty"` // random for each run
 	HasState      bool     `json:"has_state"`
 	Founders      []string `json:"founders,omitempty"` // sorted addresses, if it wants to found
 	Role          Role     `json:"role"`
@@ -304,7 +305,7 @@ func (s *Store) answer(c call) reply {
 
 func (s *Store) status() reply {
 	r := reply{
-		ID: s.cfg.ID, Address: s.link.advertise, HasState: s.hasState(), Role: s.State(),
+		ID: s.cfg.ID, Address: s.link.advertise, Process: s.process, HasState: s.hasState(), Role: s.State(),
 		Term: s.raft.CurrentTerm(), LastIndex: s.raft.LastIndex(),
 	}
 	r.Applied, _ = s.machine.applied.Get()

@@ -6,6 +6,7 @@ package store
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -51,6 +52,7 @@ type Store struct {
 	machine *replica
 	slots   chan struct{} // one per Apply under way
 	ident   *identity
+	process string          // tells this run from that of a copy
 	ctx     context.Context // ends with Close; all our goroutines watch it
 	cancel  context.CancelFunc
 	work    sync.WaitGroup
@@ -96,7 +98,7 @@ func start(cfg Config, d *disk) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{
-		cfg: cfg, log: cfg.Log, disk: d, ident: ident,
+		cfg: cfg, log: cfg.Log, disk: d, ident: ident, process: rand.Text(),
 		machine: newReplica(cfg.Machine),
 		slots:   make(chan struct{}, cfg.InflightMax),
 	}
@@ -129,6 +131,9 @@ func start(cfg Config, d *disk) (*Store, error) {
 	s.watchLeader()
 	s.spawn(s.stayMember)
 	s.spawn(s.lookAfter)
+	if cfg.Copied != nil {
+		s.spawn(s.watchForOriginal)
+	}
 	return s, nil
 }
 

@@ -14,7 +14,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/tomltext"
 )
 
-var errLeft = errors.New("this host was removed from its fleet, or replaced: to add it again, run pushctl invite in the fleet and pushctl join TOKEN here")
+var errLeft = errors.New("this host was removed from its fleet, or replaced, or is a copy of another host: to add it again, run pushctl invite in the fleet and pushctl join TOKEN here")
 
 // hostAccess returns the keepers of the host below root, and credentials with which the host may read its fleet. It
 // fails unless pushctl init or join has set the host up, and this user can read the node's state.

@@ -9,11 +9,13 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/prom"
+	"github.com/pushfleet/pushfleet/internal/pulse"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/pushd/cluster/follow"
@@ -36,6 +38,7 @@ type Session struct {
 	// Renewer is nil without --identity-dir.
 	Renewer *identity.Renewer
 
+	host      identity.Dir
 	addresses []string
 	peers     *follow.Peers  // nil on a node that stands alone
 	embedded  *follow.Inside // nil with separate keepers
@@ -46,7 +49,7 @@ type Session struct {
 
 // New puts the knob values that the node last held in force. It does not contact the keepers.
 func New(c Config) (*Session, error) {
-	s := &Session{addresses: c.Node.Keeper.Addresses, peers: c.Follow.Peers, log: c.Follow.Log}
+	s := &Session{host: identity.Dir(c.Node.Keeper.IdentityDir), addresses: c.Node.Keeper.Addresses, peers: c.Follow.Peers, log: c.Follow.Log}
 	switch {
 	case c.Node.JoinedShadow():
 		return s, s.prepareShadow(c)
@@ -171,6 +174,28 @@ func (s *Session) Start() {
 	}
 	if s.Follower != nil {
 		s.running.Go(func() { s.Follower.Run(ctx) })
+	}
+	if s.Follower != nil && s.host != "" {
+		s.running.Go(func() { s.stopIfCopy(ctx, cancel) })
+	}
+}
+
+// stopIfCopy ends the requests to the keepers once they have refused this machine as a copy. The marker then ends the process.
+func (s *Session) stopIfCopy(ctx context.Context, stop func()) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-pulse.After(time.Second):
+		}
+		if why := s.Follower.Session().NameTaken; identity.IsCopyRefusal(why) {
+			stop()
+			s.log.Error("the keepers have refused this node permanently", "why", why)
+			if err := s.host.MarkCopy(); err != nil {
+				s.log.Error("cannot record that this machine is a copy; stop it", "err", err)
+			}
+			return
+		}
 	}
 }
 
