@@ -1,6 +1,11 @@
 package health
 
-import "slices"
+import (
+	"fmt"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+)
 
 // secondFleet reports on both sides of a restore that the other side runs.
 func secondFleet(v *View) []Finding {
@@ -29,4 +34,14 @@ func nodesMissing(v *View) []Finding {
 		return nil
 	}
 	return []Finding{finding("the host has joined the fleet, but its node is stopped or has never connected; run systemctl start pushd there, and see journalctl -u pushd", missing...)}
+}
+
+// unfinishedRemoval finds the extra keeper that a fleet from pushctl init has only while a spare replaces a running host.
+func unfinishedRemoval(v *View) []string {
+	k := v.BestKeeper()
+	if k == nil || k.Hosts == 0 || len(k.Members) <= keeperapi.FleetKeepers {
+		return nil
+	}
+	return []string{fmt.Sprintf("the removal of a host is not finished, so the fleet has %d keepers instead of %d: unless the command is still running, "+
+		"repeat pushctl nodes remove NAME; pushctl keeper audit names the host", len(k.Members), keeperapi.FleetKeepers)}
 }

@@ -59,7 +59,7 @@ type Component struct {
 // Judge evaluates all rules on a view.
 func Judge(v *View) *Report {
 	r := &Report{At: v.Now, State: StateOK, Nodes: len(v.Nodes), Problems: append([]Finding{}, findings(v)...), Unseen: unseen(v), Differences: differences(v)}
-	r.Risks = append(withoutBackup(v), unknownVariables(v)...)
+	r.Risks = slices.Concat(unfinishedRemoval(v), withoutBackup(v), unknownVariables(v))
 	r.SuccessRates, r.Service = successRates(v), fleetService(v)
 	r.Survives = survival(v)
 	r.Impacts = impacts(v, r.Problems)

@@ -30,7 +30,8 @@ func (s *Service) Remove(ctx context.Context, by Caller, body state.Removal, dry
 			return nil, err
 		}
 	}
-	if !dryRun {
+	done := t.Refuses(name) != nil && token == "" && !s.cfg.State.HasToken(keeperapi.HostAdmin(name)) // a commit would only rotate the secret again
+	if !dryRun && !done {
 		if err := s.commit(ctx, by, state.OpRemove, body); err != nil {
 			return nil, err
 		}

@@ -94,6 +94,9 @@ func (s *Service) HandOverKeeper(ctx context.Context, by Caller, leaving string)
 	t := s.cfg.State.Trust()
 	hosts := s.hosts(t, s.cfg.Member.Status().Members)
 	if next := roles.Promote(hosts, leaving); next != "" {
+		if leaving != "" {
+			by.Why = "to remove " + leaving // the removal itself records the operator's reason
+		}
 		if err := s.commit(ctx, by, state.OpPromote, state.Promotion{Hash: t.Hosts[next].Hash}); err != nil {
 			return nil, err
 		}

@@ -56,15 +56,22 @@ func removeNode(f *app.Fleet, c *cli.Context) error {
 	}
 	request.DryRun = false
 	if !older && !request.Force && (plan.Successor != "" || plan.Store != "") && isRunning(c.Context, f, name) {
-		if err := handOver(c.Context, f, name, request.Why); err != nil && !needsUpgrade(err) {
+		switch err := handOver(c.Context, f, name, request.Why); {
+		case c.Context.Err() != nil:
+			return interruptedRemoval(name)
+		case err != nil && !needsUpgrade(err):
 			return fmt.Errorf("%s was not removed: %w; or add --force", table.Safe(name), err)
 		}
 	}
+	vacancy := plan != nil && plan.Keeper && leavesVacancy(c.Context, f, name)
 	if !older && plan.Keeper && usesOnlyKeeper(c.Context, f, name) {
 		printRemovalWarnings(f, plan)
-		return removeOwnKeeper(c.Context, f, name, request)
+		return removeOwnKeeper(c.Context, f, name, request, vacancy)
 	}
 	r, err := f.RemoveNode(c.Context, name, request)
+	if err != nil && c.Context.Err() != nil {
+		return interruptedRemoval(name)
+	}
 	if err != nil {
 		return err
 	}
@@ -78,7 +85,18 @@ func removeNode(f *app.Fleet, c *cli.Context) error {
 	if err := awaitRemoval(f, c, r); err != nil {
 		return fmt.Errorf("%s was removed: %w", table.Safe(r.Node), err)
 	}
-	return f.Print(app.One(r, func() []string { return removalLines(r) }))
+	return f.Print(app.One(r, func() []string { return removalLines(r, vacancy) }))
+}
+
+// interruptedRemoval does not wrap context.Canceled, with which pushctl would exit silently and successfully.
+func interruptedRemoval(name string) error {
+	return app.Partial(fmt.Errorf("the removal of %s was interrupted, and a spare host may already have its roles: finish it with pushctl nodes remove %[1]s", table.Safe(name)))
+}
+
+// leavesVacancy reports whether the fleet is known to have too few keepers without that of a host.
+func leavesVacancy(ctx context.Context, f *app.Fleet, host string) bool {
+	s, err := f.Status(ctx)
+	return err == nil && len(slices.DeleteFunc(s.Members, func(m keeperapi.Member) bool { return m.ID == host })) < keeperapi.FleetKeepers
 }
 
 func isRunning(ctx context.Context, f *app.Fleet, name string) bool {
@@ -131,19 +149,21 @@ const ownKeeperWait = 10 * time.Second
 
 // removeOwnKeeper removes the host through which f reaches the leader. The leader closes that keeper's connections
 // at once, so the response may be lost, and the rotations cannot be watched.
-func removeOwnKeeper(parent context.Context, f *app.Fleet, name string, request keeperapi.RemoveRequest) error {
+func removeOwnKeeper(parent context.Context, f *app.Fleet, name string, request keeperapi.RemoveRequest, vacancy bool) error {
 	ctx, cancel := context.WithTimeout(parent, ownKeeperWait)
 	defer cancel()
 	r, err := f.RemoveNode(ctx, name, request)
 	refusal, refused := errors.AsType[*keeperapi.Error](err)
 	switch {
-	case parent.Err() != nil || refused && refusal.Code != keeperapi.CodeUnknownState && !app.IsTransient(err):
+	case err != nil && parent.Err() != nil:
+		return interruptedRemoval(name)
+	case refused && refusal.Code != keeperapi.CodeUnknownState && !app.IsTransient(err):
 		return err
 	case err != nil:
 		return app.Partial(fmt.Errorf("the removal of %s cuts off the keeper that this command uses, so it is not confirmed: repeat the command on another host", table.Safe(name)))
 	}
 	fmt.Fprintln(f.Err, "this keeper is cut off now: to watch the rest of the removal, repeat the command on another host")
-	return f.Print(app.One(r, func() []string { return removalLines(r) }))
+	return f.Print(app.One(r, func() []string { return removalLines(r, vacancy) }))
 }
 
 // usesOnlyKeeper reports whether f knows no other keeper than that of a host, as when pushctl uses its socket.
@@ -181,12 +201,15 @@ func planLines(r *keeperapi.Removal) []string {
 	return lines
 }
 
-func removalLines(r *keeperapi.Removal) []string {
+func removalLines(r *keeperapi.Removal, vacancy bool) []string {
 	lines := []string{"removed " + table.Safe(r.Node)}
 	if r.Successor != "" {
 		lines[0] += ", and moved its keeper to " + table.Safe(r.Successor)
 	} else if r.Keeper {
-		lines[0] += " and its keeper; the next host that joins takes over both roles"
+		lines[0] += " and its keeper"
+		if vacancy {
+			lines[0] += "; the next host that joins takes over both roles"
+		}
 	}
 	if r.Store != "" {
 		lines = append(lines, table.Safe(r.Store))

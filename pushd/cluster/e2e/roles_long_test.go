@@ -3,15 +3,20 @@
 package e2e
 
 import (
+	"bufio"
+	"encoding/json"
+	"errors"
 	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
@@ -166,6 +171,46 @@ func TestRecoverWithSpares(t *testing.T) {
 	traffic.check(spare)
 }
 
+// TestInterruptedRemoval interrupts a removal while the spare takes over, finishes it, and repeats it once more.
+func TestInterruptedRemoval(t *testing.T) {
+	j := startJoined(t, rolesFlags())
+	j.setUp("n4", "join", j.invite())
+	j.says("spare: n4", "status", "-o", "json")
+	cmd := exec.CommandContext(t.Context(), j.program("pushctl"), "--timeout", "30s", "nodes", "remove", "n3")
+	cmd.Env = append(os.Environ(), "HOME="+j.home, "XDG_CONFIG_HOME="+filepath.Join(j.home, j.config))
+	stderr, err := cmd.StderrPipe()
+	if err = errors.Join(err, cmd.Start()); err != nil {
+		t.Fatal(err)
+	}
+	said := ""
+	for lines := bufio.NewScanner(stderr); lines.Scan(); {
+		if said += lines.Text() + "\n"; strings.Contains(lines.Text(), "is taking over a keeper") {
+			_ = cmd.Process.Signal(os.Interrupt) // the check below fails without it
+		}
+	}
+	if cmd.Wait() == nil || !strings.Contains(said, "finish it with pushctl nodes remove n3") {
+		t.Fatalf("the interrupted command succeeds, or says %q", said)
+	}
+	j.says("repeat pushctl nodes remove", "status", "-o", "json")
+	j.says("to remove n3", "keeper", "audit", "-o", "json")
+	if out := j.succeeds("nodes", "remove", "n3"); strings.Contains(out, "the next host that joins") {
+		t.Errorf("the spare has both roles, but the removal says %q", out)
+	}
+	j.voters()
+	secret := func() keeperapi.Rotation {
+		var trust keeperapi.Trust
+		if err := json.Unmarshal([]byte(j.succeeds("trust", "-o", "json")), &trust); err != nil {
+			t.Fatal(err)
+		}
+		return trust.Secret
+	}
+	before := secret()
+	j.succeeds("nodes", "remove", "n3")
+	if after := secret(); !reflect.DeepEqual(before, after) {
+		t.Errorf("the repeated removal has rotated the secret: %+v, then %+v", before, after)
+	}
+}
+
 // TestCopiedDisk boots a copy of a running host, gives the copy another address, and then reuses the host's name.
 func TestCopiedDisk(t *testing.T) {
 	j := startJoined(t, rolesFlags())
@@ -177,27 +222,38 @@ func TestCopiedDisk(t *testing.T) {
 	}
 	j.boot(original, "n3")
 	j.voters()
+	stops := func(clone *node) {
+		t.Helper()
+		testlan.Eventually(t, "the node and the keeper of the copy stop", func() bool {
+			return clone.proc.Logged("the node must not run") && j.keepers[clone].Logged("the keeper must not run")
+		})
+		if !clone.proc.Logged("is a copy of a host") || !j.keepers[clone].Logged("is a copy of a host") {
+			t.Error("the copy does not say why it stops")
+		}
+		j.powerOff(clone)
+	}
+	stops(j.bootRoot("n4", root))
+	for _, program := range []string{"pushd", "keeper"} {
+		if err := os.Remove(root + "/var/lib/" + program + "/identity/replaced"); err != nil {
+			t.Fatal(err)
+		}
+	}
 	address := j.lan.Addr("n4")
 	j.refused("with this host's keys", "n4", "readdress", address, "--root", root)
 	j.do("n4", "readdress", address, "--root", root, "--force")
 	clone := j.bootRoot("n4", root)
-	refused := func() bool { return clone.proc.Logged("is connected from") && j.keepers[clone].Logged("is running at") }
-	testlan.Eventually(t, "the node and the keeper of the copy are refused", refused)
 	traffic := startStoring(t, original)
 	for _, leader := range []string{"n2", "n3", "n1", "n2"} { // the original loses its session each time
 		j.succeeds("keeper", "transfer", leader)
 		traffic.advance("the leader " + leader)
 	}
-	if s := clone.stats(); s == nil || s.Ready() || s.Follow.Connected {
-		t.Errorf("the copy is in the fleet: %+v", s)
-	}
+	stops(clone)
 	for _, list := range [][]string{{"trust"}, {"keeper", "status"}, {"nodes"}} {
 		if out := j.succeeds(append(list, "-o", "json")...); strings.Contains(out, address) {
 			t.Errorf("pushctl %s has the address of the copy: %s", list, out)
 		}
 	}
 	traffic.stop()
-	j.powerOff(clone)
 
 	j.powerOff(original)
 	j.removes("n3", "from 3 copies to 2")
