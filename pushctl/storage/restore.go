@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"bufio"
 	"context"
 	"fmt"
 	"io"
@@ -15,6 +16,9 @@ import (
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
+
+// ageHeader starts the files of pushctl backup.
+const ageHeader = "age-encryption.org/"
 
 func restoreCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
@@ -37,6 +41,11 @@ Afterwards, each client receives a "gap" frame, which warns it that it may have 
 				defer file.Close()
 				from = file
 			}
+			buffered := bufio.NewReader(from)
+			if start, _ := buffered.Peek(len(ageHeader)); string(start) == ageHeader { // verify reports a read error
+				return fmt.Errorf("%s is encrypted, like a backup of the whole fleet from pushctl backup; nothing was changed. Load such a backup with pushctl restore %[1]s --passphrase-file FILE", table.Safe(f.File))
+			}
+			from = buffered
 			if !c.Bool("dry-run") {
 				return restore(c.Context, o, c.String("shard"), &f, from)
 			}

@@ -161,6 +161,7 @@ func TestDeletedDirectoryBeginsAGeneration(t *testing.T) {
 	f.stores(f.gateway, "second")
 	f.reads(f.gateway, true, "second")
 	wantProblem(t, n, pushdapi.ProblemStoreReplaced, "pushctl store use store", true)
+	wantProblem(t, n, pushdapi.ProblemStoreReplaced, "from pushctl backup with pushctl restore", true)
 	if err := f.use("store", false); err != nil {
 		t.Fatal(err)
 	}

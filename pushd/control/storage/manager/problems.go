@@ -48,7 +48,7 @@ func (r *Manager) storeProblems() (all []pushdapi.Problem) {
 			"to keep such messages, export the newest STATE/inbox/alone.N there with pushctl store backup FILE --from DIR, and run pushctl store restore FILE; then end this problem with pushctl store use %s",
 			newest.Node, r.c.Node.NodeName)
 	case store.Emptied && !wasRestored(b):
-		add(pushdapi.ProblemStoreReplaced, "the store has begun empty, so its messages, follows and jobs are missing, and clients get a gap: restore a backup, or the file that an interrupted pushctl store use --from has left, with pushctl store restore; or let your back end set the follows again, and accept the loss with pushctl store use %s", r.c.Node.NodeName)
+		add(pushdapi.ProblemStoreReplaced, "the store has begun empty, so its messages, follows and jobs are missing, and clients get a gap: load a file from pushctl backup with pushctl restore, or a file from pushctl store backup or an interrupted pushctl store use --from with pushctl store restore; or let your back end set the follows again, and accept the loss with pushctl store use %s", r.c.Node.NodeName)
 	}
 	switch err := r.storeFault(); {
 	case err == nil && r.recovery() != "":
@@ -168,6 +168,10 @@ func (r *Manager) missingReplicas() string {
 	if f == nil || r.c.Node.Fleet.NATS != "" || len(f.Stores) == 0 || slices.ContainsFunc(f.Stores, func(s pushdapi.Store) bool { return s.Copies <= len(f.Stores) }) {
 		return ""
 	}
-	return fmt.Sprintf("the fleet has only %d of its 3 store nodes, and the store needs either all three or two with working replicas: "+
-		"start pushd on the missing hosts, or see their other problems if they run; if two replicas are permanently lost, see pushctl recover --help", len(f.Stores))
+	advice := fmt.Sprintf("the fleet has only %d of its 3 store nodes, and the store needs either all three or two with working replicas: "+
+		"start pushd on the missing hosts, or see their other problems if they run", len(f.Stores))
+	if len(f.Stores) == 1 { // two nodes may only be electing a leader
+		advice += "; if two replicas are permanently lost, see pushctl recover --help"
+	}
+	return advice
 }
