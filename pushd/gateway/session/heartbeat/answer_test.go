@@ -87,6 +87,7 @@ func TestClientThatGetsMessagesIsPingedOnceInEachInterval(t *testing.T) {
 		r := sessiontest.New(t)
 		r.RawWS("user=u")
 		r.Send("u", `"x"`, slab.Meta{})
+		r.Eventually("the message is counted", func() bool { return r.Conns.Queues.Window(&r.Conns.Conn(1).Queue) != nil })
 		const interval, tick, rounds = 25_000, 100, 4
 		r.Do(func() { // a clock of our own
 			before, window := r.Conns.Totals.Pings, r.Conns.Queues.Window(&r.Conns.Conn(1).Queue)
