@@ -31,5 +31,6 @@ type Format interface {
 	UnreadableBlock(warning string) (stream, path string, ok bool)
 	CutOff(path string) error
 	IsOpenError(text string) bool
+	LacksRaftGroup(text string) bool
 	IsWriteError(text string) bool
 }

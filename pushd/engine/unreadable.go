@@ -28,6 +28,8 @@ func (e *Engine) explainStart(err error, dir string) error {
 
 // watchOpening ends when each of the streams has either joined its Raft group, or has been found damaged.
 func (e *Engine) watchOpening(dir string, closed []string) {
+	const groupChecksMax = 20
+	withoutGroup := map[string]int{} // checks, by stream
 	for len(closed) > 0 {
 		select {
 		case <-e.ended:
@@ -49,7 +51,11 @@ func (e *Engine) watchOpening(dir string, closed []string) {
 			return
 		}
 		for _, h := range e.server.Healthz(&server.HealthzOptions{Details: true}).Errors {
-			if i := slices.Index(closed, h.Stream); i >= 0 && e.cfg.Store.Format.IsOpenError(h.Error) {
+			if h.Consumer == "" && e.cfg.Store.Format.LacksRaftGroup(h.Error) {
+				withoutGroup[h.Stream]++
+			}
+			failed := e.cfg.Store.Format.IsOpenError(h.Error) || withoutGroup[h.Stream] >= groupChecksMax
+			if i := slices.Index(closed, h.Stream); i >= 0 && failed {
 				e.noteDamage(map[string]error{h.Stream: fmt.Errorf("%w: %s", ErrUnreadable, h.Error)})
 				closed = slices.Delete(closed, i, i+1)
 			}

@@ -10,6 +10,10 @@ func (Format) IsOpenError(text string) bool {
 	return strings.Contains(text, "Can't start JetStream") || strings.Contains(text, "stream assignment error")
 }
 
+// LacksRaftGroup reports whether a line of the health report says that a stream runs without its Raft group. That is
+// normal while the group opens, but it is also all that remains of an error if the stream's assignment was an update.
+func (Format) LacksRaftGroup(text string) bool { return strings.Contains(text, "group node missing") }
+
 // IsExpectedWarning reports whether a warning is about the TLS settings that the engine chooses on purpose.
 func IsExpectedWarning(text string) bool {
 	return strings.Contains(text, "TLS Handshake First") || strings.Contains(text, "chain and hostname")
