@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft-wal/metadb"
 	"go.etcd.io/bbolt"
+	bolterrors "go.etcd.io/bbolt/errors"
 )
 
 // checkMeta returns an error for a damaged file of terms and votes, on which raft-wal would end the process.
@@ -27,7 +28,7 @@ func checkMeta(dir string) error {
 	default:
 		err = readMeta(path)
 	}
-	if _, system := errors.AsType[*os.PathError](err); err == nil || system || errors.Is(err, bbolt.ErrTimeout) {
+	if _, system := errors.AsType[*os.PathError](err); err == nil || system || errors.Is(err, bolterrors.ErrTimeout) {
 		return err
 	}
 	return fmt.Errorf("%s is damaged: %w; move this keeper's state directory aside, and let the keeper join again or restore a backup", path, err)
