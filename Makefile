@@ -59,12 +59,12 @@ check: ## gofmt, go vet, sh -n, and a check for committed binaries
 	@! LC_ALL=C git grep -al -e '^.ELF' -- ':!*.o' || { echo "binaries must not be committed: remove them with git rm --cached"; exit 1; }
 
 # Code that plants trouble does what staticcheck warns of, and a test of full disks
-# does the same thing twice (SA4000).
+# does the same thing twice (SA4000). An example that needs a running node has no caller.
 lint: export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
 lint: modules ## staticcheck, deadcode, tsc and eslint on all code, including tests
 	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags e2e,long -checks inherit,-SA4000 ./...
 	@dead=$$($(GO) run golang.org/x/tools/cmd/deadcode@v0.54.0 -test -tags e2e,long,plant ./...) || exit 1; \
-		if [ -n "$$dead" ]; then echo "$$dead"; exit 1; fi
+		! echo "$$dead" | grep -v -e '^$$' -e 'example_test.go:.*func: Example$$'
 	cd $(RENDER) && node_modules/.bin/tsc
 	cd $(JS) && npm run --silent lint
 
