@@ -4,6 +4,10 @@
 //
 // [Broker.Publish] sends messages and waits for their outcomes, a [Stream] sends many in batches, and a [Relay]
 // delivers those that arrive from other nodes.
+//
+// A message to a single connection is posted as one item to the queue of that connection's event loop. If the loop is
+// idle and the batch is small, the publisher's goroutine runs one iteration of the loop itself, which is cheaper than
+// waking another thread.
 package broker
 
 import (

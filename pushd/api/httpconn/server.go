@@ -2,6 +2,8 @@
 // because net/http needs a second goroutine and several system calls for each request. For any other request it
 // lends the connection to net/http, and takes it back after the response. So a connection is always here between
 // two requests, where an upgrade can move it to another process.
+//
+// The messages of pipelined requests are routed together, unless one could overtake another (Broker.MayOvertake).
 package httpconn
 
 import (

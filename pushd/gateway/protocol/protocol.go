@@ -1,6 +1,11 @@
 // Package protocol is the boundary between a session and the language that its client speaks. A session
 // handles typed commands and events, and asks for traits instead of the protocol's name. Each protocol
 // is one package below this one.
+//
+// The connections of a [Dialect] are ordinary WebSocket sessions without a token. The first time that a loop delivers
+// a message to such a connection, it translates the message into the dialect's format. The queues of all connections
+// that use the dialect share this translated message. Writing, limits and upgrades therefore use the same code for
+// all protocols.
 package protocol
 
 import (

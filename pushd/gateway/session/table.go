@@ -1,6 +1,21 @@
 // Package session serves the client connections of one loop. Its Table passes the loop's events to the parts in the
 // packages below, and coordinates the steps that involve all parts: closing, draining and upgrading. Only the loop's
 // goroutine may use a Table, unless a method says otherwise.
+//
+// # Writing a part
+//
+// All parts share a connection's flags, queue and close reason, the loop's resources (conn.Records) and the node's
+// services (conn.Shared).
+//
+// A part keeps its own per-connection state in a column from conn.NewColumn, or in a map if few connections need the
+// state. Columns are cleared when a connection closes. An upgrade notices the changes of columns and of state in
+// Records.Watch by itself. After changing any other state, call Records.Touched.
+//
+// A field of that state survives an upgrade if its tag has a number, as in handover:"75", and "make gen-handover"
+// generates the code (pushd/memory/handover/generate). A test fails if a field has no number, and is neither
+// converted in the part's HandOver and TakeOver nor marked as rebuilt.
+//
+// A part's tests are in its own folder, and package sessiontest gives them a running table and clients.
 package session
 
 import (

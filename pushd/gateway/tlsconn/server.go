@@ -1,6 +1,9 @@
 // Package tlsconn stands between sockets and plaintext. After its handshake a
 // connection has no goroutine: the loop that owns it opens what came from the
 // socket and seals what goes there.
+//
+// crypto/tls computes each handshake in a coroutine that never accesses the socket, and only a few handshakes run at
+// the same time. The loop finishes the handshake.
 package tlsconn
 
 import (

@@ -1,4 +1,11 @@
 // Package delivery puts the messages that reach a loop into the queues of their receivers.
+//
+// A broadcast is posted as one item to each event loop. The loop fans the broadcast out to its connections in batches
+// (broadcast.slice), and does other work between the batches. A message to a single user can therefore overtake a
+// broadcast, unless its publisher waits for the broadcast's result.
+//
+// If more messages arrive for a group during a fan-out, they wait until that fan-out has finished, and are then
+// fanned out together. In a busy group, each member therefore receives several messages in a single write.
 package delivery
 
 import (

@@ -1,4 +1,16 @@
 // Package output writes queued messages and control frames to the sockets of a loop, and ends connections.
+//
+// Each frame consists of a head and a tail. The tail is the same for all recipients, and is encoded only once. The
+// head contains the connection's sequence number, and is sent with the tail in one writev call. The loop defers
+// writes until the end of its iteration, or until 512 deliveries have accumulated, so each socket gets all its new
+// messages in one system call.
+//
+// If at least eight plaintext connections have small writes in one iteration, the loop submits up to 64 of them in
+// one io_uring call (together.go). These writes never block, so they need no kernel worker threads. Without io_uring,
+// the loop uses ordinary writes.
+//
+// Once a TLS record has been encrypted, it must be sent. The messages in that record therefore stay in the queue
+// until the record has been written to the socket, and no drop policy can remove them.
 package output
 
 import (

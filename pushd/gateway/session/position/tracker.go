@@ -3,6 +3,15 @@
 // A position never passes a message that was neither queued nor covered by a gap. Messages come from three sources:
 // the user's replay buffer (buffer.go), the logs of groups (GroupLogs) and the store (Mailboxes). Other packages
 // only report events, such as a login, a message or an empty queue. All gaps are sent in gap.go.
+//
+// Messages that a connection's queue drops are a separate case: package output reports them by their frame numbers.
+//
+// A login that lacks the user's follows marks the user's replay buffer. The mark moves with the buffer, and becomes a
+// gap for a follower once the follows are known (incomplete.go).
+//
+// A connection that reads group messages from the store gets only messages that its node has already seen in the
+// stream. Until a node has opened the store and read which groups the user follows, a connection keeps the position
+// that the client sent (stored_resume.go).
 package position
 
 import (
