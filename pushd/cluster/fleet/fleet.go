@@ -1,5 +1,19 @@
 // Package fleet runs the state machines of packages view and routing in a node. It gives them a lock, a
 // clock and links to the other nodes, and connects them to the node's routing table and publishers.
+//
+// A gateway delivers outside the lock, in one lane for each owner. Broadcasts, gaps, resumes and the first delivery
+// after a change of owners run alone (pushd/broker/relay_queue.go).
+//
+// A stopping node hands its replay buffers to at most eight nodes, which first subscribe to its groups (watches.go).
+// Logins wait until the owners know their subscriptions. On a node without links, they proceed after twice
+// link.silence_max, and get a gap once the links are up.
+//
+// The owner sends a retained message to every reachable node. When a link comes up, up to three nodes send each last
+// value again. If the receiver already has a value for the group, it keeps whichever was published later.
+//
+// Bans and membership overrides are copied in the same way, and a lifted ban keeps its version
+// (router/order_versions.go). After a link has failed or returned, each node also sends its recent changes to the
+// next node by name, which passes on the changes that it lacked (share.go).
 package fleet
 
 import (

@@ -6,6 +6,14 @@
 // a process stalls or the network delays it.
 //
 // An idle link sends nothing. It notices a dead peer only when it is used, or on Probe.
+//
+// A link fails if its peer does not respond within link.silence_max. During a live upgrade, both ends keep their
+// frames until the new process has opened NATS, for up to ten times that limit. Links also stay open while a node
+// reopens its NATS server to add a replica.
+//
+// A frame wakes two processes, which costs more than its content, so a link that has sent three messages within a
+// millisecond collects the next ones in a batch. Probes also measure the offsets between the nodes' clocks, for the
+// reported latency (package transit).
 package link
 
 import (

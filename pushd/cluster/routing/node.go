@@ -16,6 +16,13 @@
 //
 // The package is a state machine without goroutines, locks, clocks or I/O, so a simulation can run a
 // thousand nodes. A Node is not safe for concurrent use, and its Host must not call it back directly.
+//
+// # Markers
+//
+// A marker names a user or group. Markers merge into partitions only when there are too many (markers.go), and are
+// kept for five minutes for a dropped node (dropped.go). A gap for all clients covers every earlier marker. After a
+// stall or outage, a gateway collects markers until none has come for a second, so that a client gets one gap
+// (gaps.go).
 package routing
 
 import (

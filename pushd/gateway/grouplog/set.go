@@ -5,6 +5,13 @@
 // A position is valid on every gateway that has had the same messages (position.go). A new log takes
 // its positions from the group's other gateways, and copies their messages on demand (search.go).
 // Whenever logs differ, a position is not found and the client gets a gap.
+//
+// The alternative to such a position would be a sequence number that the owner assigns. But then all nodes would have
+// to agree on the owner, and every disagreement would cause a gap. As it is, moving a partition needs no extra work.
+// If a message loss is reported, the gateway empties the log and fetches the position again.
+//
+// A message's position is the same for all recipients, so it is encoded once, in the shared part of the frame. The
+// node therefore needs no per-connection state for a member that is up to date (session/position/group_log.go).
 package grouplog
 
 import (

@@ -1,6 +1,9 @@
 // Package roster holds the fleet-wide member lists of the presence groups that have members on this node. A list
 // changes together with the join and leave frames that report the change, so a client that takes the list and
 // applies the later frames has the right members.
+//
+// Lists and frames have version numbers, so that an event loop skips the frames that a client's list already reflects
+// (session/rooms). A change without such a frame gives the list a new epoch, and the loops send the list again.
 package roster
 
 import (
