@@ -2,6 +2,28 @@
 // what it must hold, asks them before a commit whether they would take it, hears
 // how far they have come, writes their signs of life into the replicated state,
 // and takes rollouts from step to step.
+//
+// All sessions wait on one Go channel, which is closed at each commit. Each session then reads its node's changes
+// from a single revision of the state. Only a limited number of sessions read the state at once, so a burst of
+// changes cannot starve the goroutines that send Raft heartbeats.
+//
+// Acknowledgements stay in the leader's memory, and are replicated with the node's next heartbeat. After an election,
+// the nodes resend their acknowledgements to the new leader. Rejected changes, health changes, new nodes and failed
+// nodes are committed immediately.
+//
+// After an election, the nodes also send the list of nodes and the fleet secret to the new leader (peers.go). The
+// leader generates a new secret only if none of the remaining nodes can supply the old secret. The leader marks its
+// list as partial until it has heard from every node with a valid lease.
+//
+// # Configuration items
+//
+// Documents are uploaded with a separate command. That command does not create a revision, and it deletes documents
+// that are no longer needed. Before a session sends a frame, it sends every document that the frame refers to, so the
+// leader does not track which documents a node has. A node writes the documents to disk before the values. If a file
+// is missing or damaged, the node asks for all values again.
+//
+// The pre-flight check of a document asks every node, because the result depends on settings that are not part of the
+// node's schema.
 package nodes
 
 import (

@@ -2,6 +2,14 @@
 // feeds them, in one order, to a state machine: a durable log, snapshots,
 // elections, membership and the transport between members. It is the only room
 // that knows hashicorp/raft.
+//
+// The log is a raft-wal. log.go and log_tail.go list the guarantees that this library breaks, and work around them.
+// The tests simulate a power failure at every sync. Followers apply a command about 9 ms after the leader, whose
+// watchers do not wait for them.
+//
+// The members' port carries three kinds of streams: Raft traffic, queries between members, and API requests that a
+// follower forwards to the leader. At most 1,024 requests are forwarded at once, so that they cannot starve the Raft
+// traffic.
 package store
 
 import (

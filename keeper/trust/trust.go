@@ -1,5 +1,21 @@
 // Package trust is the keepers' work as the authority of a fleet: it enrolls hosts, issues their
 // certificates, removes machines, and takes rotations of the CA and of the fleet secret from phase to phase.
+//
+// "pushctl init" needs no running keeper. It issues the first host's certificates itself, and writes the remaining
+// trust data to identity/seed.json, which the first leader commits and deletes.
+//
+// The CA and the fleet secret are each stored in a ring, which holds the current key, the next key and the old keys.
+// The leader advances a rotation to its next phase when all running hosts have confirmed the current phase. Nodes
+// confirm a secret in their session, and hosts confirm a CA with POST /v1/renew. A spare's keeper polls that route
+// too, and gets a certificate only after its promotion.
+//
+// To remove a host, the leader first removes its keeper from the Raft cluster. Next, the leader commits a command to
+// record that the CA key and the fleet secret must be rotated. This command contains no new keys. The leader
+// generates the new keys only after it has closed its connections to that keeper. A session checks its node's rights
+// again just before it sends a frame that contains secrets.
+//
+// Removing a host during a rotation restarts the rotation with a fresh key. All previous keys are then retired
+// together.
 package trust
 
 import (
