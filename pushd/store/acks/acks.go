@@ -1,5 +1,8 @@
 // Package acks stores how far each user has acknowledged their messages. A stored acknowledgement never moves
 // backwards, on whichever nodes the user's clients acknowledge.
+//
+// Acknowledgements are kept in their own stream, as one sequence number per user, which a node raises with a
+// compare-and-swap. An acknowledgement does not delete messages, because deleting is slow in JetStream.
 package acks
 
 import (

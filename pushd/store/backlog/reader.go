@@ -1,5 +1,8 @@
 // Package backlog reads the stored messages that a client has not received yet. It decides whether the client gets
 // a gap, counts delivery attempts, and counts the messages that the store deletes before they are acknowledged.
+//
+// Where the read copy lacks messages, the reader sends the lookups of many clients together, and caches dense parts
+// of the stream.
 package backlog
 
 import (

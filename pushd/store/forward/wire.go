@@ -7,6 +7,13 @@
 // and the gateway reads the store itself from that position until a new session has caught up.
 //
 // The package has no clock, network or goroutine; its callers supply them.
+//
+// The store has one follow record per user, which lists all groups that the user follows. Store nodes keep these
+// records in memory. A gateway looks the record up at login, and is notified of changes to the record while the user
+// is connected. A gateway holds back a client's hello or ok until the forwarder has confirmed its names.
+//
+// JetStream's RePublish is no alternative: it would need about 2 KB of heap per connected user or group, and cannot
+// show that the last message was lost.
 package forward
 
 import (

@@ -1,5 +1,9 @@
 // Package maintenance has the operator's tasks on a whole shard: backup, restore, shrinking to one replica, erasing
 // a user, and the survey of backlogs. They work on the streams, and do not depend on a node's position.
+//
+// A restore never reuses positions. It appends the messages on a reserved subject, so that JetStream rejects all
+// other writes, and then purges the older messages (restore.go). Each restored message has its old position in a
+// header, which lets a node translate a client's position (backlog/start.go).
 package maintenance
 
 import (

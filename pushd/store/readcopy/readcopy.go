@@ -5,6 +5,9 @@
 // The newest messages wait in memory until they fill a segment.
 // The log stays the only source of truth: messages are read from there while the copy
 // lacks them. After any doubt, the copy is deleted and built again.
+//
+// A segment has 16 MiB. Gateways have no copy, and ask a store node. A general key-value store would cost about a
+// fifth more CPU time for each write, and erasing would need its compactions.
 package readcopy
 
 import (

@@ -1,6 +1,18 @@
 // Package shards joins the replica sets of the message store into one store. A name prefix decides the
 // shard of a user or group, and each shard has a manager of its own. With one shard, every call goes
 // straight to that manager.
+//
+// Nodes in other shards, and nodes that run older releases, see a shard's store nodes as plain gateways
+// (Peer.SeenFrom). The code for a single store can therefore run unchanged for each shard.
+//
+// A move takes two revisions of the placement. In the first revision, each node blocks new writes for the prefix,
+// waits for its in-flight writes, and confirms the revision. One node then restores a filtered backup of main into
+// the target shard (maintain/shards.go). The second revision activates the new placement, and each event loop
+// switches the affected connections to the new shard (position/stored_shard.go).
+//
+// If a name is pinned to a region, its hash includes that region, and maps to one of that region's partitions
+// (partition/regions.go). After the first revision, gateways subscribe to both the old and the pinned hash. After the
+// second revision, entry nodes use the pinned hash.
 package shards
 
 import (
