@@ -3,6 +3,12 @@
 // Each node offers its directory to the keepers. Their leader calls Reconcile, and records the result. A node calls
 // RoleOf to learn what it does with its directory, and Mask to find the store nodes. So a directory serves only
 // after it has been recorded, and which nodes are reachable never decides which store is the fleet's.
+//
+// Silence never ends a store: only an operator does, or a recorded node that reports an empty directory. A lost or
+// damaged replica is replaced only while two others are known to be complete.
+//
+// The record travels as a document, which older keepers can apply (keeper/state/stores.go). Nodes bring it back to
+// keepers that have lost it.
 package storeplan
 
 import (

@@ -5,6 +5,19 @@
 // routing, fleet-wide queries, the store and the readiness check read the result.
 //
 // The package has no goroutines, locks or I/O. A View is not safe for concurrent use.
+//
+// # Rules
+//
+//   - The fleet consists of the nodes that the keepers list, and former ones that still respond. Without keepers, no
+//     node is dropped.
+//   - A node is reachable if its link works. Each node probes the next responsive node by name, twice a second (less
+//     often if link.silence_max is above 10 s), and asks all others to probe a node that is late.
+//   - A node whose new process does not listen yet keeps its previous address, so its links stay open. After a
+//     restart, that holds for 3 s.
+//   - A dropped node can still have clients for an hour, unless it has stopped gracefully, its host refuses
+//     connections or an operator has removed it.
+//   - This node may have failed after a stall, after the keepers have dropped it, or without a majority. While a node
+//     is missing, only direct links count towards the majority.
 package view
 
 import (
