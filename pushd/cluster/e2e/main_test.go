@@ -2,6 +2,13 @@
 // knows every message that was published and all that clients have seen, and judges
 // whether one was lost, doubled or late without a word while nodes are killed,
 // stopped, cut off, without room on their disks and upgraded.
+//
+// TestFleet runs three real nodes with the default timeouts between nodes and keepers. Its faults overlap, include
+// dead keepers, and end shortly before or after each timeout. During each fault, it changes bans, removals, last
+// values, member lists and acknowledgements through every node. The nodes must agree on them afterwards.
+//
+// Each test of a fleet runs in its own process and network namespace, four at a time, with priority over the
+// machine's other work.
 package e2e
 
 import (

@@ -23,6 +23,17 @@
 // kept for five minutes for a dropped node (dropped.go). A gap for all clients covers every earlier marker. After a
 // stall or outage, a gateway collects markers until none has come for a second, so that a client gets one gap
 // (gaps.go).
+//
+// # Other mechanisms
+//
+//   - move.go and order.go move partitions without reordering messages.
+//   - sharing.go announces the users who share a connection, so that pipelined messages to other users need not wait.
+//   - pace.go collects changes of membership, for up to 1.5 s above ten nodes.
+//   - agreement.go and status.go agree on owners while the members' lists differ.
+//   - recall.go, repeats.go and replay/imported.go fetch a replay buffer at one point in the user's order.
+//   - online.go and backup.go generate the fleet-wide online events.
+//   - presence.go merges the member lists, of which each gateway keeps a copy (package roster).
+//   - previous.go has the records for the previous release.
 package routing
 
 import (

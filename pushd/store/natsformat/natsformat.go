@@ -3,6 +3,8 @@
 // the server is updated.
 //
 // In this package, root is the server's store directory.
+//
+// The race detector can flag a harmless reload of the server's options (nats-server issue 8499).
 package natsformat
 
 import (
