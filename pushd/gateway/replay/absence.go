@@ -98,6 +98,9 @@ func (b Buffer) HasAbsentClient() bool { return b.leftAt != 0 }
 // SetPolled records that the user's only client has had the fan-outs up to a number from Activity.Settled.
 func (b Buffer) SetPolled(number uint64) { b.polled = number }
 
+// NoteDrops records how many messages the queue of a leaving client has dropped. The next resume reports the number.
+func (b Buffer) NoteDrops(n uint32) { b.shard.dropped[b.index] = n }
+
 // MarkIncomplete records that a client gets positions although it may not be in the groups that its user follows.
 // The mark moves with the buffer, to the next process or to another node.
 func (b Buffer) MarkIncomplete() { b.shard.incomplete[b.index] = true }

@@ -206,6 +206,7 @@ func (b Buffer) Delete() {
 	s.idle.remove(b.index)
 	delete(s.aliases, b.index)
 	delete(s.incomplete, b.index)
+	delete(s.dropped, b.index)
 	delete(s.arrivals, b.index)
 	delete(s.imported, b.index)
 	b.owner = 0

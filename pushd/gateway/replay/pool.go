@@ -73,6 +73,7 @@ type Shard struct {
 	idle        list                // the buffers without a connection, oldest first
 	aliases     map[uint32][]alias  // by buffer
 	incomplete  map[uint32]bool     // by buffer; see Buffer.MarkIncomplete
+	dropped     map[uint32]uint32   // by buffer; see Buffer.NoteDrops
 	arrivals    map[uint32]arrival  // by buffer
 	imported    map[uint32]imported // by buffer
 	sweptAt     uint32              // see ExpireImports
@@ -89,6 +90,7 @@ func (p *Pool) NewShard(m *slab.Mapping, buffers int64) *Shard {
 		idle:       list{headers: headers, kind: listIdle},
 		aliases:    map[uint32][]alias{},
 		incomplete: map[uint32]bool{},
+		dropped:    map[uint32]uint32{},
 		arrivals:   map[uint32]arrival{},
 		imported:   map[uint32]imported{},
 	}

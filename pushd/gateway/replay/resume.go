@@ -1,6 +1,9 @@
 package replay
 
 import (
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/msclock"
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
@@ -16,6 +19,7 @@ type Resume struct {
 	Messages []Message // oldest first; the caller owns one reference to each
 	Gap      bool      // Messages may be incomplete
 	Overflow uint32    // at least so many messages are missing, because a buffer was too small
+	Dropped  uint32    // see Buffer.NoteDrops
 	Pos      uint32    // the newest position; live messages have later positions
 
 	from    uint32 // the position before Messages
@@ -42,6 +46,11 @@ func (q *Resume) awaySince(timeout uint32) uint32 {
 		return q.absence.since
 	}
 	return q.absence.since - timeout
+}
+
+// Pause returns the time since the client's last connection closed, if that is known. now is the ms clock.
+func (q *Resume) Pause(now uint32) (pause time.Duration, known bool) {
+	return time.Duration(msclock.Since(now, q.absence.since)) * time.Millisecond, q.absence.closed
 }
 
 // endAt sets the position that the client has after the replay.
@@ -98,6 +107,8 @@ func (b Buffer) Connect(q *Resume) {
 		q.Gap = true
 	default:
 		b.Replay(q.After, q)
+		q.Dropped = b.shard.dropped[b.index]
+		delete(b.shard.dropped, b.index)
 	}
 }
 

@@ -48,6 +48,11 @@ func (r *Router) PollEnded(h push.Handle, head Link, groups []string) {
 	}
 }
 
+// NoteDrops is described at replay.Buffer.
+func (r *Router) NoteDrops(h push.Handle, head Link, n uint32) {
+	r.withConnBuffer(h, head, func(_ *shard, b replay.Buffer) { b.NoteDrops(n) })
+}
+
 // ReservePos returns a position for a frame that cannot be replayed, or 0 if the user has other clients.
 // If the frame is lost, the client resumes from an earlier position and gets a gap.
 func (r *Router) ReservePos(h push.Handle, head Link) (pos uint32) {

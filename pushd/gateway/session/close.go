@@ -76,7 +76,7 @@ func (t *Table) free(slot uint32, c *conn.Conn) {
 	if c.Is(conn.FlagsTee) {
 		t.instruments.Tee.Ended(slot, c, c.Why)
 	}
-	t.conns.Queues.Discard(&c.Queue, slot, push.DropClosed)
+	t.conns.Discard(slot, c)
 	t.out.TakeEnding(slot)
 	t.releaseBuffers(slot)
 	t.conns.Release(slot)

@@ -91,6 +91,34 @@ func TestGapCountsTheMessagesThatTheBufferHasLost(t *testing.T) {
 	}
 }
 
+func TestDroppedMessageIsNotLostAgainInTheGap(t *testing.T) {
+	t.Parallel()
+	r := sessiontest.New(t, "queue.messages_max", "8", "replay.messages_max", "8")
+	r.SmallSendBuffers()
+	first := r.RawBuffer(4096).Upgrade("user=u&resume=1")
+	r.Eventually("logged in", func() bool { return len(r.Node.Router.Sessions("u")) == 1 })
+	var sent uint64
+	var before pushdapi.ServiceTotals
+	for ; before.Lost() < 50; before, _ = measured(r, 1) {
+		r.Send("u", `"`+sessiontest.Pad(4000)+`"`, slab.Meta{})
+		sent++
+	}
+	testwait.For(time.Minute).Until(t, "all messages counted", func() bool {
+		before, _ = measured(r, 1)
+		return before.Owed == sent
+	})
+	first.Reset()
+	r.Eventually("closed", func() bool { return len(r.Node.Router.Sessions("u")) == 0 })
+	second := r.WS(fmt.Sprintf("user=u&resume=1&last=%s-%d", r.Node.Epoch, before.Delivered))
+	second.ExpectType("gap")
+	for range 8 {
+		second.Read()
+	}
+	if totals, _ := measured(r, 1); totals.Owed != sent || totals.Delivered != before.Delivered+8 || totals.Lost() != sent-totals.Delivered {
+		t.Errorf("of %d messages: %+v, and %+v before the resume", sent, totals, before)
+	}
+}
+
 func TestMessageThatWasLateBeforeTheNodeShowsInWait(t *testing.T) {
 	t.Parallel()
 	r := sessiontest.New(t)

@@ -17,6 +17,7 @@ type Client struct {
 	Detail string // see pushdapi.Outcome.Detail; not part of the identity
 	// Anonymous is set if User only tells the sessions of one node apart.
 	Anonymous bool
+	Polls     bool // its sessions end with each response
 }
 
 // source tells an operator where a refused request came from.

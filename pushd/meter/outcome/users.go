@@ -35,7 +35,7 @@ func hashesOf(c Client) hashes { return hashes{c.FleetHash(), Client{Addr: c.Add
 func (m *Meter) identify(k pushdapi.SeriesKey, c Client, h hashes) (hash uint32, isUser bool) {
 	addr := c.Addr.As16()
 	switch {
-	case k.Kind == pushdapi.RequestResume: // clients that miss messages while they are away are often away again
+	case k.Kind == pushdapi.RequestResume || c.Polls: // these clients are often away
 		return h.name, c.User != ""
 	case slices.Contains(pushdapi.UnservedKinds(), k.Kind): // package service knows who is still affected
 		return 0, false

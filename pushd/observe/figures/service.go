@@ -88,10 +88,14 @@ func (m *serviceMeter) fill(s *Sample, sum *serviceSum, node *conn.Shared, now u
 	for app := range online {
 		sum.of(app)
 	}
-	unserved := map[uint8]pushdapi.Numbers{}
 	for cause, users := range sum.unserved {
-		unserved[cause.App] = pushdapi.AddToSketch(unserved[cause.App], users...)
 		s.addUnserved(pushdapi.SeriesKey{Kind: cause.Harm.Kind(), App: name(cause.App), Reason: cause.Reason}, users)
+	}
+	unserved := map[string]pushdapi.Numbers{}
+	for _, failure := range s.Failures {
+		if slices.Contains(pushdapi.UnservedKinds(), failure.Kind) {
+			unserved[failure.App] = pushdapi.AddToSketch(unserved[failure.App], failure.Users...)
+		}
 	}
 	if m.rates == nil {
 		m.rates = map[uint8]*serviceRates{}
@@ -102,7 +106,7 @@ func (m *serviceMeter) fill(s *Sample, sum *serviceSum, node *conn.Shared, now u
 		m.rates[app] = cmp.Or(m.rates[app], &serviceRates{})
 		one := m.rates[app].update(now, totals)
 		one.Users = online[app].Users
-		one.Unserved = min(one.Users, int64(math.Round(pushdapi.SketchCount(unserved[app]))))
+		one.Unserved = min(one.Users, int64(math.Round(pushdapi.SketchCount(unserved[name(app)]))))
 		s.Service.Add(one)
 		s.AppService[name(app)], s.Online[name(app)] = one, online[app]
 		everyone.Users += one.Users

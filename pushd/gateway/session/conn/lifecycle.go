@@ -68,17 +68,21 @@ func (r *Records) SetBackEnd(c *Conn, is bool) {
 // messages on their way to the old session are also in the replay buffer, and must not arrive twice.
 func (r *Records) Reuse(slot uint32) error {
 	c := &r.conns[slot]
+	r.Discard(slot, c)
+	r.endService(slot, c)
 	r.SetProto(c, push.ProtoNone)
 	c.Clear(FlagAnswer | FlagResume | FlagFresh | FlagGuest | FlagTraced | FlagCheckUser | FlagNoTries | FlagMissed | flagExpires)
-	r.endService(slot, c)
 	r.leaveApp(c)
 	r.Queues.Reset(&c.Queue, slot)
 	r.Cols.SetUnacked(slot, stats.Unacked{})
 	c.gen = c.nextGen()
-	atomic.StoreUint32(&c.opened, r.NowMS) // behind a proxy, the next request can be another client's
+	r.ResetAge(c) // behind a proxy, the next request can be another client's
 	r.SetState(slot, StateHandshake)
 	return r.Rewatch(slot)
 }
+
+// ResetAge makes a reused socket count as opened now.
+func (r *Records) ResetAge(c *Conn) { atomic.StoreUint32(&c.opened, r.NowMS) }
 
 // Release closes a socket and frees its slot. The queue must be empty, and the parts must have freed their state.
 func (r *Records) Release(slot uint32) {

@@ -50,6 +50,7 @@ func (r *Records) sessionClient(slot uint32, c *Conn) outcome.Client {
 	if client.Anonymous {
 		client.User = strconv.Itoa(int(slot))
 	}
+	client.Polls = c.Protocol().Polled
 	return client
 }
 

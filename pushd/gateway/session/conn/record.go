@@ -40,6 +40,7 @@ type Records struct {
 	unserved *service.Unserved
 	unacked  service.Unacked
 	census   *service.Census
+	polls    polls
 	node     *Core
 	counts   *Counts
 	outcomes *outcome.Meter

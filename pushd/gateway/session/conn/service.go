@@ -25,10 +25,19 @@ func (r *Records) Account(slot uint32, c *Conn, written service.Deliveries, byte
 	account.Deliver(written)
 }
 
+// Discard empties the queue of a session that ends.
+func (r *Records) Discard(slot uint32, c *Conn) {
+	r.Account(slot, c, service.Deliveries{}, 0)
+	r.Queues.Discard(&c.Queue, slot, push.DropClosed)
+}
+
 // Delivered returns the age at which a client gets a message that has just been written. The message has waited for
-// local on this node, and for transit before.
-func (r *Records) Delivered(slot uint32, c *Conn, local, transit time.Duration) (age time.Duration) {
-	age = local + transit
+// transit on its way to this node, for earlier before the connection began, and for local since then.
+func (r *Records) Delivered(slot uint32, c *Conn, transit, earlier, local time.Duration) (age time.Duration) {
+	age = transit + local
+	if earlier > 0 {
+		age += r.waitedForPoll(slot, c, earlier, age)
+	}
 	if age <= pushdapi.Timely && !c.Is(flagUnserved) {
 		return age
 	}
@@ -37,7 +46,7 @@ func (r *Records) Delivered(slot uint32, c *Conn, local, transit time.Duration) 
 		r.Fail(slot, c, service.Delayed, pushdapi.DelayPaced)
 	case local > pushdapi.Timely:
 		r.Fail(slot, c, service.Delayed, pushdapi.DelayQueue)
-	case age > pushdapi.Timely:
+	case transit+local > pushdapi.Timely:
 		r.Fail(slot, c, service.Delayed, pushdapi.DelayTransit)
 	}
 	if c.Is(flagUnserved) {
@@ -53,7 +62,8 @@ func (r *Records) Dropped(slot uint32, c *Conn, why push.DropReason) {
 	case c.Is(flagsTest):
 	case why == push.DropCoalesced: // the client is owed only the newest value
 		r.Ledger.Of(c.Queue.App).Waive()
-	case why == push.DropClosed && c.Is(FlagResume): // the client gets the message or a gap when it returns
+	case why == push.DropClosed && c.Is(FlagResume): // it is owed again when the client returns
+		r.Ledger.Of(c.Queue.App).Waive()
 	case why == push.DropClosed:
 		r.Ledger.Of(c.Queue.App).Lose(service.Loss(why), 1)
 	default:
@@ -62,14 +72,22 @@ func (r *Records) Dropped(slot uint32, c *Conn, why push.DropReason) {
 	}
 }
 
-// CountGap counts a client that has missed messages and cannot get them. source says what lacks them. A gap whose
-// size is unknown counts as one message.
+// CountGap counts a client that has missed messages and cannot get them. source says what lacks them. missed
+// omits the messages that already count as lost, and is 1 if their number is unknown.
 func (r *Records) CountGap(slot uint32, c *Conn, source string, missed uint32) {
 	if c.Is(flagsTest) {
 		return
 	}
-	r.loseUnoffered(slot, c, service.LossGap, uint64(max(1, missed)))
+	r.loseUnoffered(slot, c, service.LossGap, uint64(missed))
 	r.Fail(slot, c, service.Gap, source)
+}
+
+// NoteDrops lets the gap at a client's return omit the dropped messages that it has not been told of, because they
+// already count as lost. Call it when the end of a connection is decided.
+func (r *Records) NoteDrops(slot uint32, c *Conn) {
+	if untold := int32(c.Queue.Seq - c.Queue.Sent - c.Queue.Count); untold > 0 && c.Is(FlagResume) {
+		r.node.Router.NoteDrops(r.Handle(slot), c.Users, uint32(untold))
+	}
 }
 
 // loseUnoffered counts messages that have never reached the connection's queue.
@@ -142,6 +160,7 @@ func (r *Records) UnservedUsers() service.Users { return r.unserved.Users() }
 // SweepUnserved finds the connections that are served again. Call it at each tick. holding says that overdue group
 // messages or broadcasts wait before the queues.
 func (r *Records) SweepUnserved(holding bool) {
+	r.expirePolls()
 	r.unserved.Sweep(sweep{r, holding}, r.NowMS)
 	r.unacked.Sweep(r.NowMS, func(slot uint32) {
 		if c := &r.conns[slot]; r.Behind(slot) == 0 { // otherwise the client has not read the message
@@ -208,7 +227,8 @@ func (r *Records) endService(slot uint32, c *Conn) {
 	}
 	r.unacked.Remove(slot)
 	if c.Is(flagCounted) {
-		r.census.Leave(c.Queue.App, uint64(r.Handle(slot)))
+		r.leaveCensus(slot, c)
 	}
+	delete(r.polls.pauses, slot)
 	c.Clear(flagUnserved | flagPaced | flagCounted)
 }

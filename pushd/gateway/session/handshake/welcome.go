@@ -20,6 +20,9 @@ import (
 func (h *Handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 	c := h.conns.Conn(slot)
 	h.conns.SetProto(c, r.Proto)
+	if c.Is(conn.FlagKeep) { // the socket was idle until this request
+		h.conns.ResetAge(c)
+	}
 	if strings.HasPrefix(cmp.Or(id.Users...), pushdapi.CheckUserPrefix) {
 		c.Set(conn.FlagCheckUser)
 	}

@@ -35,6 +35,7 @@ func (o *Writer) End(slot uint32, how Manner, why push.CloseReason, detail strin
 	}
 	if c.State() != conn.StateClosing {
 		c.Why = why
+		o.conns.NoteDrops(slot, c)
 	}
 	switch {
 	case how == Abort || how == Graceful && c.Proto() == push.ProtoNone:

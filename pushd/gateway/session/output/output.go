@@ -16,6 +16,7 @@ package output
 import (
 	"encoding/binary"
 	"sync/atomic"
+	"time"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -416,7 +417,7 @@ func (o *Writer) pop(slot uint32, c *conn.Conn, now int64) {
 	n := o.queues.Head(&c.Queue)
 	meta := o.node.Messages.Meta(n.Msg)
 	local := o.meter.Delivered(slot, c.Opened(), meta, now)
-	o.written.Add(o.conns.Delivered(slot, c, local, meta.Transit.Duration()))
+	o.written.Add(o.conns.Delivered(slot, c, meta.Transit.Duration(), time.Duration(now-meta.At)-local, local))
 	o.history.Written(o.conns.Handle(slot), n.Msg, now)
 	if c.Is(conn.FlagTraced) {
 		o.trace.Written(slot, c, n)

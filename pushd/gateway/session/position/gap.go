@@ -1,8 +1,6 @@
 package position
 
 import (
-	"time"
-
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
@@ -17,7 +15,7 @@ import (
 // Lost reports a lost message that no source can replay. The gap has no position.
 func (t *Tracker) Lost(h push.Handle) {
 	if c := t.conns.At(h); c != nil {
-		t.conns.CountGap(h.Slot(), c, "fleet", 0)
+		t.conns.CountGap(h.Slot(), c, "fleet", 1)
 		t.sendGap(h.Slot(), c, protocol.Gap{})
 		c.Set(conn.FlagMissed)
 		t.conns.MarkDirty(h.Slot())
@@ -46,17 +44,23 @@ func (t *Tracker) joinedLate(slot uint32, c *conn.Conn) {
 	t.sendGap(slot, c, gap)
 }
 
-// reconnectTime is how long a client may need to return after a lost connection.
-const reconnectTime = 10 * time.Second
-
-// countGap counts the gap of a replay if the client has lost messages against the operator's intent. Most gaps only
-// say that the node cannot tell, as after a broadcast, or that the client was away for longer than replay.ttl.
-func (t *Tracker) countGap(slot uint32, c *conn.Conn, q *replay.Resume) {
+// countReturn measures the service of a client that resumes. Its gap counts if it has lost messages against the
+// operator's intent. Most gaps only say that the node cannot tell, as after a broadcast, or that the client was away
+// for longer than replay.ttl.
+func (t *Tracker) countReturn(slot uint32, c *conn.Conn, q *replay.Resume) {
+	pause, known := q.Pause(t.conns.NowMS)
+	nextPoll := q.Poll && known && pause < conn.ReturnTime
+	if nextPoll {
+		t.conns.ContinuePoll(slot, pause)
+	}
+	uncounted := max(1, q.Overflow) - min(q.Overflow, q.Dropped)
 	switch {
-	case q.Gap && t.node.RouterKnobs.ReplayTTL.Get() < reconnectTime:
-		t.conns.CountGap(slot, c, "replay.ttl", q.Overflow)
+	case q.Gap && t.node.RouterKnobs.ReplayTTL.Get() < conn.ReturnTime:
+		t.conns.CountGap(slot, c, "replay.ttl", uncounted)
 	case q.Overflow > 0:
-		t.conns.CountGap(slot, c, "replay", q.Overflow)
+		t.conns.CountGap(slot, c, "replay", uncounted)
+	case q.Gap && nextPoll:
+		t.conns.CountGap(slot, c, "poll", 1)
 	}
 }
 
@@ -80,7 +84,7 @@ func (t *Tracker) checkReplay(slot uint32, c *conn.Conn, lacks bool, last, start
 func (r *backlog) jump(slot uint32, c *conn.Conn, reason string, move func() bool) {
 	before := r.frames.position(slot, c)
 	if move() {
-		r.conns.CountGap(slot, c, "retention", 0)
+		r.conns.CountGap(slot, c, "retention", 1)
 		r.tracker.sendGap(slot, c, protocol.Gap{Reason: reason, After: before, Pos: r.frames.position(slot, c)})
 	}
 }
@@ -111,7 +115,7 @@ func (g *GroupLogs) restart(slot uint32, c *conn.Conn, r *groupReplay) {
 		}
 		g.conns.MarkDirty(slot)
 	}
-	g.conns.CountGap(slot, c, "group_log", 0)
+	g.conns.CountGap(slot, c, "group_log", 1)
 	g.tracker.sendGap(slot, c, gap)
 }
 
