@@ -71,7 +71,7 @@ func effectOf(kind string) *effect {
 	case pushdapi.RequestDelay:
 		return &effect{code: "delivery_slow", text: "get messages over 1 s late", counted: "messages wait", next: "pushctl top --by wait", shareMin: 0.1, state: true, rare: true, symptom: true}
 	case pushdapi.RequestLate:
-		return &effect{code: "clients_late", text: "do not read or answer in time", counted: "clients are over 1 s behind", next: "pushctl top --group-by client", shareMin: 0.2, state: true, symptom: true}
+		return &effect{code: "clients_late", text: "do not read or answer in time", counted: "clients are over 1 s behind", next: "pushctl top --group-by client", shareMin: 0.2, state: true, rare: true, symptom: true}
 
 	case publish:
 		return &effect{code: "publishes_refused", requests: "messages", of: publish, text: "are refused", counted: "the server API refuses requests", next: top, shareMin: 0.05}
