@@ -111,7 +111,7 @@ k          close the connection under the cursor, after a question
 p, space   pause
 q, esc     go back, or quit
 
-WAIT       how long a message would wait if it were sent now
+WAIT       the age at which the client gets its messages
 DRAIN      the time until the queue is empty
 
 Only connections with a queue or with recent messages are listed.

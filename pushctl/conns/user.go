@@ -16,7 +16,7 @@ func User(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "user", Category: "everyday", Usage: "show a user's connections, backlog and history",
 		UsageText: "pushctl user USER [--since TIME [-n N]] [-w [SECONDS]]",
-		Description: `The output covers the whole fleet, whichever node you query. The SINCE column shows how long a connection has been open. The WAIT column shows how long a message would be queued if it were sent now. If the user is not connected, the command shows the number of stored messages and the user's durable group subscriptions.
+		Description: `The output covers the whole fleet, whichever node you query. The SINCE column shows how long a connection has been open. The WAIT column shows the age at which the client gets its messages. If the user is not connected, the command shows the number of stored messages and the user's durable group subscriptions.
 
 With --since, the output also includes the user's history. The history shows what happened to each message sent to the user, which group messages were dropped, and which connections were closed.
 

@@ -105,7 +105,7 @@ func TestTeeReportsWhatClientsLose(t *testing.T) {
 		"replay.ttl=0s":               "not replayed",
 		"replay.group_messages_max=0": "not replayed",
 		"queue.messages_max=1":        "queues overflow",
-		"broadcast.rate_max=1":        "holds the messages back",
+		"broadcast.rate_max=1":        "still wait for",
 		"conns.max=1":                 "connections are refused",
 	}
 	running := map[string]*command{}
@@ -116,7 +116,7 @@ func TestTeeReportsWhatClientsLose(t *testing.T) {
 		r, code := c.report(t, time.Minute)
 		t.Logf("%s: %s after %.0f s: %s", setting, r.Result, r.End.Sub(r.Begin).Seconds(), r.Why)
 		if code != 1 || r.effect(t, "received").Result != "worse" || r.Trials[0].Verdict.TradeOff || r.Rollout != "" ||
-			!strings.HasPrefix(r.Why, "clients lose") || !strings.Contains(r.Why, causes[setting]) {
+			!strings.Contains(r.Why, "% of their messages") || !strings.Contains(r.Why, causes[setting]) {
 			t.Errorf("%s: exit %d, roll out %q, stopped %+v, received %+v", setting, code, r.Rollout, r.Stopped, r.effect(t, "received"))
 		}
 	}

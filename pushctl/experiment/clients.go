@@ -48,7 +48,10 @@ func (e *experiment) compareDrivers(in *verdict.Input, tried *side) {
 	in.Unshared = math.Abs(float64(counts.Torn)-float64(control.Torn)) / conns
 	in.RefusesMore = exceeds(refusedPublishes(&control), refusedPublishes(&counts))
 	in.Cause = cause(&control, &counts, e.control.state().last, tried.state().last)
+	in.HeldBack = in.Cause == heldBack
 }
+
+const heldBack = "the node holds the messages back"
 
 // exceeds reports whether a count is clearly larger than another.
 func exceeds(before, after uint64) bool { return after > before+before/4+1 }
@@ -79,7 +82,7 @@ func cause(control, tried *drive.Counts, controlNode, triedNode *pushdapi.Stats)
 	}
 	waiting := func(t *pushdapi.ServiceTotals) uint64 { return t.Owed - min(t.Owed, t.Delivered+t.Lost()) }
 	if exceeds(waiting(before), waiting(after)) && waiting(after)-waiting(before) > most {
-		return "the node holds the messages back"
+		return heldBack
 	}
 	words := map[string]string{
 		pushdapi.LostInGap:         "messages are not replayed after a reconnect",

@@ -288,7 +288,7 @@ func size(e *verdict.Effect) string {
 	case e.Result != verdict.Better && e.Result != verdict.Worse:
 		return ""
 	case e.Result == verdict.Worse && e.Owed > 0 && e.Metric.Name != verdict.Timely:
-		return ": " + units.Count(int64(math.Abs(e.Difference))) + " of " + units.Count(int64(e.Owed)) + " messages lost"
+		return ": " + units.Count(int64(math.Abs(e.Difference))) + " of " + units.Count(int64(e.Owed)) + " messages missing"
 	}
 	return ": " + e.Signed(e.Change)
 }

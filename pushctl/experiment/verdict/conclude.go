@@ -19,7 +19,7 @@ func (v *Verdict) conclude(in *Input) {
 	}
 	v.AAClean = len(v.AA) > 0
 	if harm := v.harm(); harm != nil {
-		v.failClients(harm, in.Cause)
+		v.failClients(harm, in.Cause, in.HeldBack)
 		return
 	}
 	better, worse, open := v.with(Better), v.with(Worse), v.open()
@@ -56,12 +56,15 @@ func (v *Verdict) harm() *Effect {
 
 // failClients concludes that clients are harmed. A shadow that serves fewer messages is faster and cheaper for that
 // reason, so nothing counts as better.
-func (v *Verdict) failClients(harm *Effect, cause string) {
+func (v *Verdict) failClients(harm *Effect, cause string, heldBack bool) {
 	v.Result, v.Harm = Fail, true
 	share := harm.Metric.Value(max(harm.Change, -harm.Change))
 	switch harm.Metric.Name {
 	case Received:
 		v.Why = "clients lose " + share + " of their messages"
+		if heldBack {
+			v.Why = "clients still wait for " + share + " of their messages"
+		}
 	case Drops:
 		v.Why = "the node counts a further " + share + " of the clients' messages as lost"
 	case Timely:

@@ -56,6 +56,14 @@ func TestClientsDecideFirst(t *testing.T) {
 	f(none, none, none, 120, Inconclusive, "possible in received")
 }
 
+func TestHeldMessagesAreNotCalledLost(t *testing.T) {
+	in := served(func(int) float64 { return 100 }, func(int) float64 { return 66 }, func(int) float64 { return 0 })
+	in.HeldBack = true
+	if v, _, _ := watch(in); v.Result != Fail || v.Why != "clients still wait for 66.0 % of their messages" {
+		t.Errorf("%s: %s", v.Result, v.Why)
+	}
+}
+
 func TestRareRefusalsDoNotPass(t *testing.T) {
 	none := func(int) float64 { return 0 }
 	in := served(func(int) float64 { return 100 }, none, none)

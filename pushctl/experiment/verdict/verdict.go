@@ -132,6 +132,7 @@ type Input struct {
 
 	Unexercised string  // why the traffic cannot show that the treatment is harmless; empty if it can
 	Cause       string  // why the tried shadow's clients may be worse off
+	HeldBack    bool    // the messages that its clients lack still wait on the node
 	Unshared    float64 // share of the connections that were replayed on only one of two shadows
 	RefusesMore bool    // the tried shadow has refused publishes that the control accepted
 	LostConns   float64 // share of the connections that an alternating shadow has refused or closed
