@@ -128,7 +128,7 @@ func Removal(record *keeperapi.Stores, f *Fleet, node string) (effect string, no
 		return "The store is on " + strings.Join(record.Of("").Names(), ", ") + ".", nil
 	}
 	if !holds {
-		return "", nil
+		return "", unfinishedHandOver(record, f, node)
 	}
 	s, store := shard{f, name}, record.Of(name)
 	working := s.filled(store)
@@ -157,6 +157,20 @@ func Removal(record *keeperapi.Stores, f *Fleet, node string) (effect string, no
 		return "The replica of the store moves to " + s.spares(store)[0].Name + ".", nil
 	}
 	return "The store goes from 3 copies to 2, and needs both hosts until a third one joins.", nil
+}
+
+// unfinishedHandOver refuses the removal of a running node whose replica's successor still lacks messages.
+func unfinishedHandOver(record *keeperapi.Stores, f *Fleet, node string) *keeperapi.Error {
+	i := slices.IndexFunc(f.Nodes, func(n Node) bool { return n.Name == node && !n.Silent && n.Data == keeperapi.DataReplica })
+	if i < 0 {
+		return nil
+	}
+	for _, r := range record.Of(f.Nodes[i].Shard).Replicas {
+		if r.Filling > 0 {
+			return refuse(keeperapi.CodePreflight, "the new replica on %s does not have all stored messages yet, so %s must stay: start or remove any host that is down, wait until pushctl store shows three replicas in sync, and repeat this command; or add --force", r.Node, node)
+		}
+	}
+	return nil
 }
 
 // lastPair is Removal for one of the last two replicas.
