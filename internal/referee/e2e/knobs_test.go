@@ -42,7 +42,10 @@ func extremes(t *testing.T) (all []setting) {
 		if k.Type == "bool" {
 			ends = []string{"off", "on"}
 		} else if k.Type == "enum" {
-			ends = k.Values
+			ends = slices.Clone(k.Values)
+		}
+		if i := slices.Index(ends, "NETWORK,…"); i >= 0 {
+			ends[i] = "127.1.0.0/22" // the first 32 users
 		}
 		for _, value := range ends {
 			if value != "" && value != k.Default && k.Acts != "restart" && !strings.HasPrefix(k.Name, "app.chat.") {

@@ -114,13 +114,13 @@ func (r *ruling) askDelay(w *world, since time.Time, victims []*phone) {
 	}
 }
 
-// These incidents show without usual levels, so the test need not wait for them. Each hurts so many users
-// that chance does not move their number by a quarter.
+// These incidents show without usual levels, so the test need not wait for them. Chance does not move their number
+// of users by a quarter. The seed 38 hurts only the ten users of the small application.
 func TestInstrumentsAgreeWithTheClients(t *testing.T) {
 	programs(t)
 	var all []situation
 	var names []string
-	for _, seed := range []uint64{0, 2, 35, 436} {
+	for _, seed := range []uint64{0, 2, 35, 38, 436} {
 		s := generateIncident(seed)
 		all, names = append(all, s), append(names, s.name)
 	}
