@@ -118,7 +118,7 @@ soak-keeper: build releases ## inject faults into keepers of two releases for NE
 	E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -timeout 0 -run Linearizable -v ./keeper/e2e
 
 soak-hosts: prepare build ## replace hosts, copy their disks, and restore whole fleets
-	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run 'TestReplaceAllHosts|TestReplaceHostDuringUpgrade|TestRecoverWithSpares|TestSpareKeepsItsClients|TestInterruptedRemoval|TestCopiedDisk|TestRestoreOfTwoRegions|TestRestoreIntoRunningFleet' -v ./pushd/cluster/e2e
+	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run 'TestReplaceAllHosts|TestReplaceHostDuringUpgrade|TestRecoverWithSpares|TestSpareKeepsItsClients|TestInterruptedRemoval|TestSpareDiesDuringRemoval|TestCopiedDisk|TestRestoreOfTwoRegions|TestRestoreIntoRunningFleet' -v ./pushd/cluster/e2e
 	$(GO) test -trimpath -tags e2e,long -count=1 -run TestSpareTakesOver -v ./systemd/e2e
 
 soak-fleet: build ## long faults, a disaster, and random faults for NEMESIS (3m) with CLIENTS (30000); verifies every message

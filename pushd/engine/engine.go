@@ -102,6 +102,7 @@ type Engine struct {
 	checkpoints checkpoints
 	disk        diskWatch
 	storeBytes  atomic.Int64          // at the last call of Figures
+	leaderless  atomic.Int64          // a time.Duration; see countLeaderless
 	unreachable atomic.Pointer[error] // why a connection last failed
 	tag         atomic.Uint32         // see Tag
 

@@ -15,8 +15,12 @@ import (
 )
 
 // A new store node joins the JetStream cluster by itself, but gets no stream while the lost node is
-// still a member. lostAfter is how long a member must have been silent before it is removed.
-const lostAfter = 15 * time.Second
+// still a member. lostAfter is how long a member must have been silent before it is removed. It is short,
+// because until then the cluster has four members, and one more failure takes its majority.
+const lostAfter = 3 * time.Second
+
+// electionMax is longer than the cluster needs to replace a dead leader.
+const electionMax = 15 * time.Second
 
 // systemLogin lets this process into the system account, which alone may remove a member. All other
 // clients have passed TLS, and stay in the global account.
@@ -48,6 +52,7 @@ func (e *Engine) replaceLost(login *systemLogin) {
 			return
 		case <-tick.C:
 		}
+		e.countLeaderless()
 		if !e.server.JetStreamIsLeader() {
 			leading = time.Time{}
 			continue
@@ -71,6 +76,21 @@ func (e *Engine) replaceLost(login *systemLogin) {
 		}
 	}
 }
+
+// countLeaderless must be called once a second.
+func (e *Engine) countLeaderless() {
+	if !e.server.JetStreamIsCurrent() {
+		if info, err := e.report(nil); err == nil && info.Meta != nil && info.Meta.Size > copies {
+			e.leaderless.Add(int64(time.Second))
+			return
+		}
+	}
+	e.leaderless.Store(0)
+}
+
+// StuckInReplacement reports whether the cluster has lost its majority before it could remove a replaced member.
+// Its streams still take writes, but no consumer can be created.
+func (e *Engine) StuckInReplacement() bool { return time.Duration(e.leaderless.Load()) > electionMax }
 
 // lostMember returns a follower that is silent and that the keepers no longer list as a store node,
 // provided that enough other members answer. leading is how long this server has been the leader.

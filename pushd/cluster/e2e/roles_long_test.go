@@ -171,24 +171,49 @@ func TestRecoverWithSpares(t *testing.T) {
 	traffic.check(spare)
 }
 
+// disturbRemoval removes a host, and calls disturb when pushctl reports a step. It returns the progress and errors.
+func (j *joined) disturbRemoval(host, step string, disturb func(pushctl *os.Process)) (said string, err error) {
+	cmd := exec.CommandContext(j.t.Context(), j.program("pushctl"), "--timeout", "30s", "nodes", "remove", host)
+	cmd.Env = append(os.Environ(), "HOME="+j.home, "XDG_CONFIG_HOME="+filepath.Join(j.home, j.config))
+	stderr, err := cmd.StderrPipe()
+	if err = errors.Join(err, cmd.Start()); err != nil {
+		j.t.Fatal(err)
+	}
+	for lines := bufio.NewScanner(stderr); lines.Scan(); {
+		if said += lines.Text() + "\n"; strings.Contains(lines.Text(), step) {
+			disturb(cmd.Process)
+		}
+	}
+	return said, cmd.Wait()
+}
+
+// TestSpareDiesDuringRemoval loses the spare while it copies the store. The leaving host stays until it is back.
+func TestSpareDiesDuringRemoval(t *testing.T) {
+	j := startJoined(t, rolesFlags())
+	spare := j.setUp("n4", "join", j.invite())
+	j.says("spare: n4", "status", "-o", "json")
+	traffic := startStoring(t, j.nodes[0])
+	traffic.advance("four hosts")
+	said, err := j.disturbRemoval("n3", "is copying", func(*os.Process) { j.powerOff(spare) })
+	if err == nil || !strings.Contains(said, "so n3 must stay") {
+		t.Fatalf("the removal succeeds, or says %q", said)
+	}
+	j.boot(spare, "n4")
+	j.succeeds("nodes", "remove", "n3")
+	j.says("the loss of any one host", "status", "-o", "json")
+	traffic.advance("three hosts again")
+	traffic.check(spare)
+}
+
 // TestInterruptedRemoval interrupts a removal while the spare takes over, finishes it, and repeats it once more.
 func TestInterruptedRemoval(t *testing.T) {
 	j := startJoined(t, rolesFlags())
 	j.setUp("n4", "join", j.invite())
 	j.says("spare: n4", "status", "-o", "json")
-	cmd := exec.CommandContext(t.Context(), j.program("pushctl"), "--timeout", "30s", "nodes", "remove", "n3")
-	cmd.Env = append(os.Environ(), "HOME="+j.home, "XDG_CONFIG_HOME="+filepath.Join(j.home, j.config))
-	stderr, err := cmd.StderrPipe()
-	if err = errors.Join(err, cmd.Start()); err != nil {
-		t.Fatal(err)
-	}
-	said := ""
-	for lines := bufio.NewScanner(stderr); lines.Scan(); {
-		if said += lines.Text() + "\n"; strings.Contains(lines.Text(), "is taking over a keeper") {
-			_ = cmd.Process.Signal(os.Interrupt) // the check below fails without it
-		}
-	}
-	if cmd.Wait() == nil || !strings.Contains(said, "finish it with pushctl nodes remove n3") {
+	said, err := j.disturbRemoval("n3", "is taking over a keeper", func(pushctl *os.Process) {
+		_ = pushctl.Signal(os.Interrupt) // the check below fails without it
+	})
+	if err == nil || !strings.Contains(said, "finish it with pushctl nodes remove n3") {
 		t.Fatalf("the interrupted command succeeds, or says %q", said)
 	}
 	j.says("repeat pushctl nodes remove", "status", "-o", "json")
