@@ -183,7 +183,7 @@ func (p *Placement) begin(r PrefixRule) *Error {
 	case r.Shard == "" && r.Region == "":
 		return placementError(CodeMalformed, "all names are in the main shard by default: specify a different shard or a region")
 	case r.Shard != "" && !slices.Contains(p.Shards, r.Shard):
-		return placementError(CodeNotFound, "there is no shard %.40q: add it with pushctl shards add", r.Shard)
+		return placementError(CodeNotFound, "there is no shard %.40q: check the name with pushctl shards, or add it with pushctl shards add", r.Shard)
 	case p.Moving() != nil:
 		return placementError(CodeExists, "the prefix %q is being moved: finish or cancel that move first", p.Moving().Prefix)
 	case overlaps >= 0:

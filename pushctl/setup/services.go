@@ -103,7 +103,7 @@ func (r *hostResult) lines() []string {
 	case r.Spare:
 		lines = append(lines, "it is a spare, and takes over a keeper or a store replica when the fleet lacks one")
 	case r.Keepers < keeperapi.FleetKeepers:
-		lines = append(lines, fmt.Sprintf("stored messages have one copy until the fleet has %d hosts; it has %d", keeperapi.FleetKeepers, r.Keepers))
+		lines = append(lines, fmt.Sprintf("stored messages have one copy until their store has %d hosts", keeperapi.FleetKeepers))
 	}
 	if r.Shadow {
 		lines = []string{fmt.Sprintf("%s (%s) is a shadow of the %s; it cannot reach real users", r.Name, r.Address, fleet),
