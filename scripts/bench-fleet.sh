@@ -7,7 +7,7 @@
 #
 #   scripts/bench-fleet.sh [ROUNDS]       5 if left out: about 4 minutes
 #   RATE=2000 WINDOW=6 scripts/bench-fleet.sh
-#   CROWD=1 scripts/bench-fleet.sh 3      instead: stored messages, backlogs and a broadcast; 6 minutes
+#   CROWD=1 scripts/bench-fleet.sh 3      instead: stored messages, backlogs and a broadcast; 8 minutes
 set -eu
 if [ -z "${BENCH_ALONE:-}" ]; then
 	BENCH_ALONE=1 exec unshare -rn "$0" "$@"
@@ -53,7 +53,19 @@ if command -v centrifugo >/dev/null && command -v redis-server >/dev/null; then
 fi
 pids="$ours $nats $peers"
 if [ -n "${CROWD:-}" ]; then
-	prlimit --nofile=12000: python3 -B scripts/bench_crowd.py "$rounds" "$ours" "$nats" "$peers"
+	"${GO:-go}" build -o "$dir/jetstream" ./scripts/peers/jetstream
+	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=bench -addext subjectAltName=IP:127.0.0.1 \
+		-keyout "$dir/key.pem" -out "$dir/cert.pem" 2>/dev/null
+	shaped=
+	for n in 1 2 3; do
+		echo "server_name: s$n, listen: '127.0.0.1:1756$n', ping_interval: '1h', jetstream {store_dir: '$dir/shaped$n', sync_interval: always}
+			cluster {name: shaped, listen: '127.0.0.1:1757$n', routes: ['nats://127.0.0.1:17571']
+				tls {cert_file: '$dir/cert.pem', key_file: '$dir/key.pem', ca_file: '$dir/cert.pem'}}" >"$dir/shaped$n.conf"
+		"$dir/jetstream" "$dir/shaped$n.conf" "127.0.0.1:1758$n" &
+		shaped="$shaped $!"
+	done
+	pids="$pids $shaped"
+	prlimit --nofile=12000: python3 -B scripts/bench_crowd.py "$rounds" "$ours" "$nats" "$shaped" "$peers"
 	exit
 fi
 

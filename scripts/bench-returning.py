@@ -5,10 +5,12 @@ in a network namespace of their own, so this needs root. Prints a table in Markd
 
   scripts/bench-returning.py                                      about 10 minutes, and 4 GB of disk
   scripts/bench-returning.py --stored 500000 --replicas 3 --pushd /tmp/old/pushd
+  scripts/bench-returning.py --centrifugo --memory 8192           needs centrifugo and redis-server, which do not crash
 """
 import argparse, asyncio, http.client, json, os, random, subprocess, sys, tempfile, time
+from contextlib import ExitStack
 from pathlib import Path
-from typing import Any, Callable
+from typing import Any, Callable, Sequence
 
 sys.dont_write_bytecode = True
 root = Path(__file__).resolve().parent.parent
@@ -16,10 +18,41 @@ sys.path.insert(0, str(root / "scripts/peers"))
 from confine import Group
 from prepare import isolate
 
-USERS, EACH, AT_ONCE, PATIENCE = 4000, 5, 500, 30
+USERS, EACH, BATCH, AT_ONCE, PATIENCE = 4000, 5, 2000, 500, 30
+DATA = b'"%s"' % (b"x" * 254)
 
 
-class Node:
+def post(port: int, path: str, body: bytes) -> Any:
+    """Returns the last line of the response, or nothing if the server does not respond."""
+    connection = http.client.HTTPConnection("127.0.0.1", port, timeout=120)
+    try:
+        connection.request("POST", path, body)
+        return json.loads(connection.getresponse().read().splitlines()[-1])
+    except (OSError, ValueError, IndexError):
+        return {}
+
+
+class Process:
+    process: subprocess.Popen[bytes]
+
+    def kill(self) -> None:
+        self.process.kill()
+        self.process.wait()
+
+    def check(self) -> None:
+        if self.process.poll() is not None:
+            sys.exit("a server has ended with %d; -9 means that it was out of memory" % self.process.returncode)
+
+    def cpu(self) -> float:
+        self.check()
+        fields = Path("/proc/%d/stat" % self.process.pid).read_text().rsplit(")", 1)[1].split()
+        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+
+    def peak_mib(self) -> int:
+        return int(Path("/proc/%d/status" % self.process.pid).read_text().split("VmHWM:")[1].split()[0]) >> 10
+
+
+class Node(Process):
     def __init__(self, options: argparse.Namespace, folder: Path, number: int) -> None:
         self.port, self.state = 17500 + 10 * number, folder / str(number)
         self.group = Group("store-%d" % number, options.memory << 20)
@@ -32,30 +65,13 @@ class Node:
     def start(self) -> None:
         self.process = subprocess.Popen(self.command, preexec_fn=self.group.enter)
 
-    def kill(self) -> None:
-        self.process.kill()
-        self.process.wait()
+    def store(self, users: list[object]) -> bool:
+        self.check()
+        body = b"".join(b'{"user":"user-%s","class":"stored","data":%s}\n' % (str(user).encode(), DATA) for user in users)
+        return bool(post(self.port + 1, "/v1/publish", body).get("stored") == len(users))
 
-    def call(self, method: str, path: str, body: bytes | None = None) -> dict[str, Any]:
-        """Returns the last line of the response, or nothing if the node does not respond."""
-        if self.process.poll() is not None:
-            sys.exit("a node has ended with %d; -9 means that it was out of memory" % self.process.returncode)
-        connection = http.client.HTTPConnection("127.0.0.1", self.port + 1, timeout=120)
-        try:
-            connection.request(method, path, body)
-            return json.loads(connection.getresponse().read().splitlines()[-1])
-        except (OSError, ValueError, IndexError):
-            return {}
-
-    def store(self, lines: list[bytes]) -> int:
-        return self.call("POST", "/v1/publish", b"".join(lines)).get("stored", 0)
-
-    def cpu(self) -> float:
-        fields = Path("/proc/%d/stat" % self.process.pid).read_text().rsplit(")", 1)[1].split()
-        return (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
-
-    def peak_mib(self) -> int:
-        return int(Path("/proc/%d/status" % self.process.pid).read_text().split("VmHWM:")[1].split()[0]) >> 10
+    def request(self, user: int) -> bytes:
+        return b"GET /connect?user=user-%d HTTP/1.1\r\nHost: localhost\r\n\r\n" % user
 
     def files(self) -> list[Path]:
         return [path for path in self.state.rglob("*") if path.is_file()]
@@ -67,6 +83,33 @@ class Node:
                 os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
 
+class Redis(Process):
+    def __init__(self, group: Group) -> None:
+        self.process = subprocess.Popen(["redis-server", "--bind", "127.0.0.1", "--save", ""], stdout=subprocess.DEVNULL, preexec_fn=group.enter)
+
+
+class Centrifugo(Process):
+    port = 17550
+
+    def __init__(self, group: Group, folder: Path) -> None:
+        config = folder / "centrifugo.json"
+        config.write_text(json.dumps({
+            "engine": {"type": "redis"}, "client": {"insecure": True}, "http_api": {"insecure": True}, "sse": {"enabled": True},
+            "channel": {"without_namespace": {"history_size": 100, "history_ttl": "72h", "force_recovery": True}},
+            "usage_stats": {"disabled": True}, "log": {"level": "error"}}))
+        self.process = subprocess.Popen(["centrifugo", "-c", str(config), "-a", "127.0.0.1", "-p", str(self.port)], stdout=sys.stderr, preexec_fn=group.enter)
+
+    def store(self, users: list[object]) -> bool:
+        self.check()
+        commands = b",".join(b'{"publish":{"channel":"user-%s","data":%s}}' % (str(user).encode(), DATA) for user in users)
+        replies = post(self.port, "/api/batch", b'{"parallel":true,"commands":[%s]}' % commands).get("replies", [])
+        return sum("publish" in reply for reply in replies) == len(users)
+
+    def request(self, user: int) -> bytes:
+        body = b'{"id":1,"connect":{}}\n{"id":2,"subscribe":{"channel":"user-%d","recover":true}}' % user
+        return b"POST /connection/sse HTTP/1.1\r\nHost: localhost\r\nContent-Length: %d\r\n\r\n%s" % (len(body), body)
+
+
 def wait(what: str, done: Callable[[], Any]) -> None:
     end = time.monotonic() + 900
     while not done():
@@ -75,26 +118,30 @@ def wait(what: str, done: Callable[[], Any]) -> None:
         time.sleep(0.2)
 
 
-def line(user: object) -> bytes:
-    return b'{"user":"user-%s","class":"stored","data":"%s"}\n' % (str(user).encode(), b"x" * 254)
-
-
-def fill(node: Node, stored: int) -> None:
-    for start in range(0, stored, 10000):
-        lines = [line(i % (stored // EACH)) for i in range(start, min(stored, start + 10000))]
-        if node.store(lines) != len(lines):
+def fill(server: Node | Centrifugo, stored: int, processes: Sequence[Process]) -> str:
+    """Returns the CPU time per message."""
+    before = cpu(processes)
+    for start in range(0, stored, BATCH):
+        if not server.store([i % (stored // EACH) for i in range(start, min(stored, start + BATCH))]):
             sys.exit("the store has not confirmed all messages after %d" % start)
+    time.sleep(3)  # for the work that follows the last message
+    return "%.0f µs" % ((cpu(processes) - before) / stored * 1e6)
 
 
-async def storm(nodes: list[Node], users: list[int]) -> int:
+def cpu(processes: Sequence[Process]) -> float:
+    return sum(process.cpu() for process in processes)
+
+
+async def storm(servers: Sequence[Node | Centrifugo], users: list[int]) -> int:
     """Returns how many users have had all their messages in time."""
     slots = asyncio.Semaphore(AT_ONCE)
 
     async def visit(user: int) -> None:
         async with slots:
-            reader, writer = await asyncio.open_connection("127.0.0.1", random.choice(nodes).port)
+            server = random.choice(servers)
+            reader, writer = await asyncio.open_connection("127.0.0.1", server.port)
             try:
-                writer.write(b"GET /connect?user=user-%d HTTP/1.1\r\nHost: localhost\r\n\r\n" % user)
+                writer.write(server.request(user))
                 for _ in range(EACH):
                     await reader.readuntil(b'xx"')
             finally:
@@ -104,19 +151,27 @@ async def storm(nodes: list[Node], users: list[int]) -> int:
     return sum(task.exception() is None for task in done)
 
 
-def measure(nodes: list[Node], stored: int) -> str:
-    def cpu() -> float:
-        return sum(node.cpu() for node in nodes)
+def serve(servers: Sequence[Node | Centrifugo], stored: int, processes: Sequence[Process]) -> list[str]:
+    """Returns the users who were served, and the CPU time for each."""
+    began, before = time.monotonic(), cpu(processes)
+    served = asyncio.run(storm(servers, random.Random(1).sample(range(stored // EACH), USERS)))
+    return ["{:,} in {:.1f} s".format(served, time.monotonic() - began), "%.2f ms" % ((cpu(processes) - before) / max(1, served) * 1e3)]
+
+
+def measure_pushd(options: argparse.Namespace, folder: Path, stored: int, cleanup: ExitStack) -> list[str]:
+    nodes = []
+    for number in range(options.replicas):
+        nodes.append(Node(options, folder, number))
+        cleanup.callback(nodes[-1].group.remove)
+        cleanup.callback(nodes[-1].kill)
 
     def await_store() -> None:
         for node in nodes:
-            wait("the store", lambda: node.store([line("first")]))
+            wait("the store", lambda: node.store(["first"]))
 
     await_store()
-    before = cpu()
-    fill(nodes[0], stored)
-    time.sleep(3)  # for the work that follows the last message
-    storing = (cpu() - before) / stored
+    storing = fill(nodes[0], stored, nodes)
+    peak = max(node.peak_mib() for node in nodes)
     for node in nodes:
         node.kill()
     disk = sum(path.stat().st_size for path in nodes[0].files())
@@ -129,10 +184,21 @@ def measure(nodes: list[Node], stored: int) -> str:
     time.sleep(3)
     for node in nodes:
         node.forget_pages()
-    began, before = time.monotonic(), cpu()
-    served = asyncio.run(storm(nodes, random.Random(1).sample(range(stored // EACH), USERS)))
-    return "| {:,} | {:.0f} µs | {:,} MiB | {:.0f} s | {:,} in {:.0f} s | {:.2f} ms | {:,} MiB |".format(
-        stored, storing * 1e6, disk >> 20, start, served, time.monotonic() - began, (cpu() - before) / max(1, served) * 1e3, max(node.peak_mib() for node in nodes))
+    served = serve(nodes, stored, nodes)
+    return [storing, "{:,} MiB".format(disk >> 20), "%.0f s" % start, *served, "{:,} MiB".format(max(peak, *(node.peak_mib() for node in nodes)))]
+
+
+def measure_centrifugo(options: argparse.Namespace, folder: Path, stored: int, cleanup: ExitStack) -> list[str]:
+    group = Group("centrifugo", options.memory << 20)
+    cleanup.callback(group.remove)
+    redis = Redis(group)
+    cleanup.callback(redis.kill)
+    time.sleep(1)  # Centrifugo exits without Redis
+    server = Centrifugo(group, folder)
+    cleanup.callback(server.kill)
+    wait("Centrifugo", lambda: server.store(["first"]))
+    storing = fill(server, stored, [server, redis])
+    return [storing, "", "", *serve([server], stored, [server, redis]), "{:,} MiB".format(server.peak_mib() + redis.peak_mib())]
 
 
 def main() -> None:
@@ -141,18 +207,14 @@ def main() -> None:
     p.add_argument("--replicas", type=int, choices=[1, 3], default=1)
     p.add_argument("--memory", type=int, default=1024, help="memory limit of each node in MiB (1024)")
     p.add_argument("--pushd", type=os.path.abspath, default=str(root / "bin/pushd"))
+    p.add_argument("--centrifugo", action="store_true", help="measure Centrifugo with Redis instead")
     options = p.parse_args()
     isolate()
     print("| Stored | CPU per message | Disk | Start after the crash | Users served | CPU per user | Peak memory |\n|--:|--:|--:|--:|--:|--:|--:|")
     for stored in options.stored:
-        with tempfile.TemporaryDirectory() as folder:
-            nodes = [Node(options, Path(folder), number) for number in range(options.replicas)]
-            try:
-                print(measure(nodes, stored), flush=True)
-            finally:
-                for node in nodes:
-                    node.kill()
-                    node.group.remove()
+        with tempfile.TemporaryDirectory() as folder, ExitStack() as cleanup:
+            measure = measure_centrifugo if options.centrifugo else measure_pushd
+            print("| {:,} | {} |".format(stored, " | ".join(measure(options, Path(folder), stored, cleanup))), flush=True)
 
 
 if __name__ == "__main__":

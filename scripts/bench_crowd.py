@@ -38,7 +38,7 @@ class Nats:
         return self.hello + b"SUB %s 1\r\n" % who + self.pub(b"$JS.API.DIRECT.GET.S", who, b'{"next_by_subj":"s.%s","seq":1,"batch":64}' % who) + b"PING\r\n"
 
     def ask(self, text, end, times=1):
-        s = dial(17531)
+        s = dial(self.port + 1)
         s.settimeout(10)
         s.sendall(self.hello + b"SUB answer 1\r\n" + text)
         return until(s, end, times)
@@ -48,6 +48,16 @@ class Nats:
             self.ask(self.pub(b"$JS.API.STREAM.CREATE.S", b"answer",
                 b'{"name":"S","subjects":["s.*"],"num_replicas":3,"max_msgs_per_subject":100,"allow_direct":true}'), b"MSG")
         return b"error" not in self.ask(b"".join(self.pub(b"s." + u, b"answer", data) for u in users), b'"seq"', len(users))
+
+
+class Shaped(Nats):
+    """See peers/jetstream."""
+    name, port = "JetStream with TLS, readers and its publisher", 17560
+
+    def store(self, users):
+        s = dial(17581)
+        s.sendall(b"".join(b"s.%s %s\n" % (u, data) for u in users))
+        return b"error" not in until(s, b"\n", len(users))
 
 
 class Centrifugo:
@@ -106,7 +116,7 @@ def stores(server):
     except OSError: return False
 
 
-servers = {kind(): pids.split() for kind, pids in zip((Pushd, Nats, Centrifugo), sys.argv[2:]) if pids}
+servers = {kind(): pids.split() for kind, pids in zip((Pushd, Nats, Shaped, Centrifugo), sys.argv[2:]) if pids}
 took = {server: ([], [], []) for server in servers}
 for turn, server in enumerate(turns(servers, int(sys.argv[1]))):
     def timed(column, things, times, do):
