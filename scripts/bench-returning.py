@@ -159,7 +159,7 @@ def serve(servers: Sequence[Node | Centrifugo], stored: int, processes: Sequence
 
 
 def measure_pushd(options: argparse.Namespace, folder: Path, stored: int, cleanup: ExitStack) -> list[str]:
-    nodes = []
+    nodes, filled = [], folder / "filled"
     for number in range(options.replicas):
         nodes.append(Node(options, folder, number))
         cleanup.callback(nodes[-1].group.remove)
@@ -170,7 +170,8 @@ def measure_pushd(options: argparse.Namespace, folder: Path, stored: int, cleanu
             wait("the store", lambda: node.store(["first"]))
 
     await_store()
-    storing = fill(nodes[0], stored, nodes)
+    storing = "" if filled.exists() else fill(nodes[0], stored, nodes)
+    filled.touch()
     peak = max(node.peak_mib() for node in nodes)
     for node in nodes:
         node.kill()
@@ -207,14 +208,17 @@ def main() -> None:
     p.add_argument("--replicas", type=int, choices=[1, 3], default=1)
     p.add_argument("--memory", type=int, default=1024, help="memory limit of each node in MiB (1024)")
     p.add_argument("--pushd", type=os.path.abspath, default=str(root / "bin/pushd"))
+    p.add_argument("--keep", metavar="DIR", help="keep the stores in this folder, and use those that an earlier run has filled")
     p.add_argument("--centrifugo", action="store_true", help="measure Centrifugo with Redis instead")
     options = p.parse_args()
     isolate()
     print("| Stored | CPU per message | Disk | Start after the crash | Users served | CPU per user | Peak memory |\n|--:|--:|--:|--:|--:|--:|--:|")
     for stored in options.stored:
-        with tempfile.TemporaryDirectory() as folder, ExitStack() as cleanup:
+        with ExitStack() as cleanup:
+            folder = Path(options.keep or cleanup.enter_context(tempfile.TemporaryDirectory()), "%d-%d" % (stored, options.replicas))
+            folder.mkdir(parents=True, exist_ok=True)
             measure = measure_centrifugo if options.centrifugo else measure_pushd
-            print("| {:,} | {} |".format(stored, " | ".join(measure(options, Path(folder), stored, cleanup))), flush=True)
+            print("| {:,} | {} |".format(stored, " | ".join(measure(options, folder, stored, cleanup))), flush=True)
 
 
 if __name__ == "__main__":
