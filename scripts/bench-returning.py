@@ -28,7 +28,7 @@ def post(port: int, path: str, body: bytes) -> Any:
     try:
         connection.request("POST", path, body)
         return json.loads(connection.getresponse().read().splitlines()[-1])
-    except (OSError, ValueError, IndexError):
+    except (OSError, ValueError, IndexError, http.client.HTTPException):
         return {}
 
 

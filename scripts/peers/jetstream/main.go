@@ -13,6 +13,7 @@ import (
 	"log"
 	"net"
 	"os"
+	"runtime/debug"
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
@@ -24,6 +25,7 @@ func main() {
 	if len(os.Args) != 3 {
 		log.Fatal("usage: jetstream CONFIG ADDRESS")
 	}
+	debug.SetGCPercent(200) // the default of gc.percent
 	log.Fatal(run(os.Args[1], os.Args[2]))
 }
 
@@ -65,7 +67,7 @@ func startServer(config string) (jetstream.JetStream, error) {
 	return jetstream.New(conn)
 }
 
-// readStream creates the stream with the default limits of pushd, and reads every message from now on.
+// readStream creates the stream with the default limits of pushd, and reads every message from this process's server.
 func readStream(js jetstream.JetStream) error {
 	ctx := context.Background()
 	stream, err := js.CreateStream(ctx, jetstream.StreamConfig{Name: "S", Subjects: []string{"s.*"}, Replicas: 3, AllowDirect: true,
@@ -73,12 +75,16 @@ func readStream(js jetstream.JetStream) error {
 	if err != nil {
 		return err
 	}
-	reader, err := stream.OrderedConsumer(ctx, jetstream.OrderedConsumerConfig{})
-	if err != nil {
-		return err
+	for {
+		reader, err := stream.CreateConsumer(ctx, jetstream.ConsumerConfig{AckPolicy: jetstream.AckNonePolicy, Replicas: 1, MemoryStorage: true})
+		if err != nil {
+			return err
+		}
+		if reader.CachedInfo().Cluster.Leader == js.Conn().ConnectedServerName() { // an unused consumer expires
+			_, err = reader.Consume(func(jetstream.Msg) {}, jetstream.PullMaxMessages(1000))
+			return err
+		}
 	}
-	_, err = reader.Consume(func(jetstream.Msg) {}, jetstream.PullMaxMessages(1000))
-	return err
 }
 
 // publish sends all lines that have arrived, and then waits for their confirmations.
