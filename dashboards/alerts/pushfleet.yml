@@ -151,7 +151,7 @@ groups:
           runbook: "pushctl stats shows the cause; check the nodes with --inbox, or the NATS servers, and their disks"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#messages-cannot-be-stored"
       - alert: PushfleetStoreNeedsAttention
-        expr: pushd_problem{reason=~"store_damaged|store_replaced|store_unused|not_stored|erase_failed|store_slow|store_disk_low|store_not_forwarded|store_sync_unsafe|nats_payload|retention_pending"} > 0
+        expr: pushd_problem{reason=~"store_damaged|store_replaced|store_unused|not_stored|erase_failed|store_slow|store_disk_low|store_memory_low|store_not_forwarded|store_sync_unsafe|nats_payload|retention_pending"} > 0
         for: 2m
         labels: {severity: ticket}
         annotations:

@@ -134,6 +134,7 @@ func Rules() []Rule {
 		rule(pushdapi.ProblemStoreDamaged, Store, warning, "store damaged", "pushctl store", "StoreNeedsAttention"),
 		rule(pushdapi.ProblemEraseFailed, Store, warning, "erase failed", "pushctl store", "StoreNeedsAttention"),
 		rule(pushdapi.ProblemSyncUnsafe, Store, warning, "unsafe --inbox-sync", "", "StoreNeedsAttention"),
+		rule(pushdapi.ProblemStoreMemoryLow, Store, warning, "store memory low", "pushctl store", "StoreNeedsAttention"),
 		rule(pushdapi.ProblemNATSPayload, Store, warning, "small max_payload", "pushctl knob explain message.bytes_max", "StoreNeedsAttention"),
 		rule("backup_failed", Store, warning, "backup failed", "pushctl backup", "NodeWarning").onNode(0, backupFailed),
 		rule("backup_overdue", Store, warning, "backup overdue", "", "NodeWarning").onNode(0, backupOverdue),

@@ -70,6 +70,11 @@ func (r *Manager) storeProblems() (all []pushdapi.Problem) {
 	if f := &r.c.Node.Fleet; f.Inbox > 1 && f.NATS == "" && f.Shard == r.c.Shard && r.c.Node.InboxSync() > 0 {
 		add(pushdapi.ProblemSyncUnsafe, "with --inbox-sync %s, a power failure of one host can lose confirmed messages and leave its replica inconsistent: remove that setting, and restart the node", r.c.Node.InboxSync())
 	}
+	if b != nil && b.Ready() && r.hasReplica() && r.c.Node.Fleet.NATS == "" {
+		if text := memoryShortage(&b.Log.Info().State, r.c.Node.MemoryLimit); text != "" {
+			add(pushdapi.ProblemStoreMemoryLow, "%s", text)
+		}
+	}
 	if b != nil && b.Copy.Problem() != "" {
 		add("store_slow", "%s", b.Copy.Problem())
 	}
