@@ -53,7 +53,7 @@ if command -v centrifugo >/dev/null && command -v redis-server >/dev/null; then
 fi
 pids="$ours $nats $peers"
 if [ -n "${CROWD:-}" ]; then
-	"${GO:-go}" build -o "$dir/jetstream" ./scripts/peers/jetstream
+	"${GO:-go}" build -o "$dir/baseline" ./pushd/engine/baseline
 	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=bench -addext subjectAltName=IP:127.0.0.1 \
 		-keyout "$dir/key.pem" -out "$dir/cert.pem" 2>/dev/null
 	shaped=
@@ -61,7 +61,7 @@ if [ -n "${CROWD:-}" ]; then
 		echo "server_name: s$n, listen: '127.0.0.1:1756$n', ping_interval: '1h', jetstream {store_dir: '$dir/shaped$n', sync_interval: always}
 			cluster {name: shaped, listen: '127.0.0.1:1757$n', routes: ['nats://127.0.0.1:17571']
 				tls {cert_file: '$dir/cert.pem', key_file: '$dir/key.pem', ca_file: '$dir/cert.pem'}}" >"$dir/shaped$n.conf"
-		"$dir/jetstream" "$dir/shaped$n.conf" "127.0.0.1:1758$n" &
+		"$dir/baseline" "$dir/shaped$n.conf" "127.0.0.1:1758$n" &
 		shaped="$shaped $!"
 	done
 	pids="$pids $shaped"

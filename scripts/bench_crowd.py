@@ -51,7 +51,7 @@ class Nats:
 
 
 class Shaped(Nats):
-    """See peers/jetstream."""
+    """See pushd/engine/baseline."""
     name, port = "JetStream with TLS, readers and its publisher", 17560
 
     def store(self, users):

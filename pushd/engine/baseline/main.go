@@ -1,8 +1,8 @@
-// Command jetstream is the baseline of scripts/bench-fleet.sh that uses JetStream as pushd does. Each process embeds a
+// Command baseline uses JetStream as pushd does, for comparison in scripts/bench-fleet.sh. Each process embeds a
 // server and reads the whole stream. It also takes lines of the form "SUBJECT DATA", publishes them, and responds with
 // a line "stored" or "error" for each.
 //
-//	jetstream CONFIG ADDRESS
+//	baseline CONFIG ADDRESS
 package main
 
 import (
@@ -23,7 +23,7 @@ import (
 
 func main() {
 	if len(os.Args) != 3 {
-		log.Fatal("usage: jetstream CONFIG ADDRESS")
+		log.Fatal("usage: baseline CONFIG ADDRESS")
 	}
 	debug.SetGCPercent(200) // the default of gc.percent
 	log.Fatal(run(os.Args[1], os.Args[2]))
