@@ -239,10 +239,12 @@ func sumStore(v *View) string {
 
 func sumDelivery(v *View) string {
 	var p50, p99, lost float64
+	var gaps uint64
 	for _, s := range v.answered() {
 		p50, p99 = max(p50, s.Latency.P50), max(p99, s.Latency.P99)
 		if s.Service != nil {
 			lost += s.Service.Lost.S100
+			gaps += s.Service.Totals.LostBy[pushdapi.LostInGap]
 		} else { // up to release 0.5.0
 			lost += s.Dropped.S100
 		}
@@ -252,7 +254,11 @@ func sumDelivery(v *View) string {
 		latency = fmt.Sprintf("slowest node p50 %s, p99 %s", units.Seconds(p50), units.Seconds(p99))
 	}
 	if lost >= 0.005 {
-		losses = fmt.Sprintf("about %s", units.Plural(int64(lost*100+0.5), "lost message"))
+		bound := "about"
+		if gaps > 0 { // one of unknown size counts as one message
+			bound = "at least"
+		}
+		losses = bound + " " + units.Plural(int64(lost*100+0.5), "lost message")
 	}
 	if slices.ContainsFunc(v.answered(), retentionDrops) {
 		losses = when(lost >= 0.005, "%s, and ", losses) + "losses to retention limits"
