@@ -8,11 +8,11 @@ func fleetBoard() *board {
 	const ready, total = `(sum(pushd_ready$S) or vector(0))`, `count(up$S and on (job) last_over_time(pushd_build_info$G[1h]))`
 	const requests = `sum by (kind) (rate(pushd_requests_total$S[$__rate_interval]))`
 	const refused = `sum by (kind) (rate(pushd_requests_failed_total$S[$__rate_interval]))`
-	b.add(12, height, graph("Affected users", look{problem: true, unit: "short", soft: 1, about: "By application, as in pushctl status, which also names the likely cause."}, affected("pushd_impact_users")))
-	b.add(12, height, graph("Affected share of users or messages", look{problem: true, unit: "percentunit", soft: 0.25, about: "By application. An incident is critical from 25 %."}, affected("pushd_impact_ratio")))
+	b.add(12, height, graph("Affected users", look{problem: true, allClear: "no incident", unit: "short", soft: 1, about: "By application, as in pushctl status, which also names the likely cause."}, affected("pushd_impact_users")))
+	b.add(12, height, graph("Affected share of users or messages", look{problem: true, allClear: "no incident", unit: "percentunit", soft: 0.25, about: "By application. An incident is critical from 25 %."}, affected("pushd_impact_ratio")))
 	b.add(12, height, graph("Success rates", look{unit: "percentunit", percent: true, about: "Includes retries, and is 100 % without requests. pushctl status shows each application and its top error."},
 		line{`1 - ` + refused + ` / clamp_min(` + requests + `, 1e-9)`, "{{kind}}"}))
-	b.add(12, height, graph("Nodes with each problem", look{problem: true, unit: "short", soft: 1, stack: true, about: "pushctl status describes the problems."},
+	b.add(12, height, graph("Nodes with each problem", look{problem: true, allClear: "no problem", unit: "short", soft: 1, stack: true, about: "pushctl status describes the problems."},
 		line{`sum by (reason) (pushd_problem$S) or on () label_replace(vector(0), "reason", "no problem", "", "")`, "{{reason}}"}))
 	b.add(6, statHeight, figure("Nodes ready", look{about: "Nodes that accept new connections."}, ready))
 	b.add(6, statHeight, figure("Nodes in total", look{about: "Scrape targets, including those that are down."}, total))

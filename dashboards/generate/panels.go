@@ -9,6 +9,7 @@ type look struct {
 	about    string    // what one should know to read it
 	stack    bool      // areas on top of each other
 	problem  bool      // every line is a problem, so none is green
+	allClear string    // the name of the one line that is no problem, and therefore grey
 	percent  bool      // from 0 to 1
 	log      bool      // logarithmic axis
 	warn     []float64 // thresholds of a figure: orange, red
@@ -56,10 +57,15 @@ func graph(title string, l look, lines ...line) object {
 	if l.percent {
 		defaults["max"] = 1
 	}
-	return panel("timeseries", title, l, targets("time_series", lines), defaults, object{
+	p := panel("timeseries", title, l, targets("time_series", lines), defaults, object{
 		"legend":  object{"displayMode": "list", "placement": "bottom", "showLegend": true, "calcs": []string{}},
 		"tooltip": object{"mode": "multi", "sort": "desc"},
 	})
+	if l.allClear != "" {
+		grey := []object{{"id": "color", "value": object{"mode": "fixed", "fixedColor": "#808080"}}}
+		p["fieldConfig"].(object)["overrides"] = []object{{"matcher": object{"id": "byName", "options": l.allClear}, "properties": grey}}
+	}
+	return p
 }
 
 // figure shows the last value, with its course behind it.
