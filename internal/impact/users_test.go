@@ -92,6 +92,20 @@ func TestSmallShareCountsOnlyIfItIsNew(t *testing.T) {
 	}
 }
 
+func TestFewSlowReadersCountOnlyIfTheyAreNew(t *testing.T) {
+	base := nodeWith("gw-1", 1000, 1000)
+	slow := base.with(key{Kind: pushdapi.RequestLate, Reason: "ping"}, 30, 30)
+	r := newReplay()
+	r.expect(t, 30, none, base)
+	r.expect(t, 5, `^warning clients_late: about 30 of`, slow)
+
+	r = newReplay()
+	r.expect(t, 30, none, nodeWith("gw-1", 0, 0))
+	for range 60 {
+		r.expect(t, 1, none, slow)
+	}
+}
+
 func TestAcknowledgedIncidentStaysListedAndReturnsIfItGrows(t *testing.T) {
 	r, base := newReplay(), nodeWith("gw-1", 50, 50)
 	r.expect(t, 20, `about 15 of 50`, base.with(refused, 1, 15))
