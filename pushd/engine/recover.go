@@ -3,16 +3,9 @@ package engine
 import (
 	"bytes"
 	"context"
-	"crypto/rand"
-	"errors"
 	"fmt"
-	"log/slog"
-	"net"
-	"net/url"
 	"os"
 	"sync/atomic"
-
-	"github.com/nats-io/nats-server/v2/server"
 )
 
 // A server accepts no connection until it has opened its streams, and after a crash it reads every block for that.
@@ -56,14 +49,8 @@ func (r *Recovery) Run(ctx context.Context, cfg Config) error {
 		}
 		r.damage = e.damage.list()
 		r.progress.Store(&recoveryPhase{"indexing", size, bytesRead()})
-		if cfg.Store.Copies != "" {
-			return e.indexReplica(dir)
-		}
-		_, end, err := e.private(dir)
-		if err == nil {
-			end()
-		}
-		return err
+		e.index(dir)
+		return nil
 	})
 }
 
@@ -81,36 +68,4 @@ func bytesRead() (n uint64) {
 	text, _ := os.ReadFile("/proc/self/io") // without it, the figure stays 0
 	_, _ = fmt.Fscanf(bytes.NewReader(text), "rchar: %d", &n)
 	return n
-}
-
-// indexReplica starts and stops the replica as if it were cut off from the other two.
-func (e *Engine) indexReplica(dir string) error {
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // a clustered JetStream does not start without any route
-	if err != nil {
-		return err
-	}
-	defer silent.Close()
-	s, err := server.NewServer(&server.Options{ServerName: e.cfg.Node, Host: "127.0.0.1", Port: server.RANDOM_PORT, Authorization: rand.Text(),
-		NoSigs: true, NoLog: true, MaxPayload: payloadMax, Routes: []*url.URL{routeTo(silent.Addr().String())},
-		Cluster:   server.ClusterOpts{Name: e.clusterName(), Host: "127.0.0.1", Port: server.RANDOM_PORT, Username: "recovery", Password: rand.Text()},
-		JetStream: true, StoreDir: dir, JetStreamMaxStore: replicaStoreMax, SyncInterval: e.cfg.Store.Sync, SyncAlways: e.cfg.Store.Sync == 0})
-	if err != nil {
-		return err
-	}
-	quiet := e.cfg
-	quiet.Log = slog.New(slog.DiscardHandler) // the server complains of the missing members
-	failed := make(chan error, 1)
-	s.SetLoggerV2(&logger{&quiet, failed, new(atomic.Bool)}, false, false, false)
-	s.Start()
-	select {
-	case err = <-failed:
-	default:
-		if !awaitReady(context.Background(), s) {
-			err = errors.New("cannot listen on 127.0.0.1")
-		}
-	}
-	silent.Close() // the server waits for its route
-	s.Shutdown()
-	s.WaitForShutdown()
-	return err
 }

@@ -31,7 +31,7 @@ func (e *Engine) serve(ctx context.Context) error {
 		return fmt.Errorf("engine: %w", err)
 	}
 	failed := make(chan error, 1)
-	s.SetLoggerV2(&logger{&e.cfg, failed, &e.writeError}, false, false, false)
+	s.SetLoggerV2(&replayLogger{&logger{&e.cfg, failed, &e.writeError}, s}, false, false, false)
 	ready := make(chan bool, 1)
 	starting, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -59,6 +59,7 @@ func (e *Engine) serve(ctx context.Context) error {
 				e.tasks.Go(func() { e.watchRoom(o.StoreDir) })
 				e.tasks.Go(func() { e.watchDisk(o.StoreDir) })
 				e.tasks.Go(func() { e.scrub(o.StoreDir) })
+				e.tasks.Go(e.keepCachesLimited)
 				if login, ok := o.CustomClientAuthentication.(*systemLogin); ok {
 					e.tasks.Go(func() { e.replaceLost(login) })
 					e.tasks.Go(func() { e.watchOpening(o.StoreDir, existing) })

@@ -121,6 +121,9 @@ func (e *Engine) keep(ctx context.Context, o *server.Options) (err error) {
 	if o.StoreDir, err = e.checkClosed(ctx); err != nil {
 		return err
 	}
+	if !s.Resumed && s.Recovered == nil {
+		e.index(o.StoreDir)
+	}
 	if o.JetStreamMaxStore = s.Max; s.Max == 0 {
 		if o.JetStreamMaxStore, err = room(o.StoreDir); err != nil {
 			return err

@@ -1,0 +1,93 @@
+package filestore
+
+import (
+	"fmt"
+	"reflect"
+	"sync"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+// BeforeReplay is the notice that a replica logs when it has opened its streams, and has not begun to replay their Raft
+// logs. After a crash, it then cuts each stream back to its last snapshot, and reads all blocks for that.
+const BeforeReplay = "Starting JetStream cluster"
+
+// indexBytes is the size of a block's index per message, if each message has another subject.
+const indexBytes = 70
+
+// LimitCaches shortens the cache times of each open stream whose block indexes would exceed a budget, and restores them
+// for the others. A stream's newest block keeps its times, because every write needs it. Call LimitCaches when the
+// server logs BeforeReplay, and then regularly.
+func LimitCaches(s *server.Server, budget uint64) (err error) {
+	defer func() {
+		if failure := recover(); failure != nil { // reflect panics if a field is missing or has another type
+			err = fmt.Errorf("cannot reach the server's file stores: %v", failure)
+		}
+	}()
+	for _, store := range fileStores(s) {
+		var state server.StreamState
+		store.Addr().Interface().(server.StreamStore).FastState(&state)
+		config, blocks := blocksOf(store)
+		if state.Msgs*indexBytes > budget {
+			config.CacheExpire, config.SubjectStateExpire = cacheTime, cacheTime
+		}
+		for _, block := range blocks[:max(0, len(blocks)-1)] {
+			withLock(block, func() {
+				field(block, "cexp").Set(reflect.ValueOf(config.CacheExpire))
+				field(block, "fexp").Set(reflect.ValueOf(config.SubjectStateExpire))
+			})
+		}
+	}
+	return nil
+}
+
+// fileStores returns the fileStore of each open stream that is on disk.
+func fileStores(s *server.Server) (stores []reflect.Value) {
+	account := reflect.ValueOf(s.GlobalAccount()).Elem()
+	var owner reflect.Value
+	withLock(account, func() { owner = field(account, "js").Elem() })
+	if !owner.IsValid() { // JetStream is off
+		return nil
+	}
+	var streams []reflect.Value
+	withLock(owner, func() { streams = pointedTo(field(owner, "streams")) })
+	for _, stream := range streams {
+		withLock(stream, func() {
+			store, ok := field(stream, "store").Interface().(server.StreamStore)
+			if ok && store.Type() == server.FileStorage {
+				stores = append(stores, reflect.ValueOf(store).Elem())
+			}
+		})
+	}
+	return stores
+}
+
+// blocksOf returns the settings and the msgBlocks of a fileStore.
+func blocksOf(store reflect.Value) (config server.FileStoreConfig, blocks []reflect.Value) {
+	withLock(store, func() {
+		config, blocks = field(store, "fcfg").Interface().(server.FileStoreConfig), pointedTo(field(store, "blks"))
+	})
+	return config, blocks
+}
+
+// pointedTo returns the structs of a slice or map of pointers.
+func pointedTo(pointers reflect.Value) (structs []reflect.Value) {
+	for _, pointer := range pointers.Seq2() {
+		structs = append(structs, pointer.Elem())
+	}
+	return structs
+}
+
+// field returns a private field of a struct as a value that can be read and set.
+func field(owner reflect.Value, name string) reflect.Value {
+	f := owner.FieldByName(name)
+	return reflect.NewAt(f.Type(), f.Addr().UnsafePointer()).Elem()
+}
+
+// withLock calls use while it holds the mutex "mu" of a struct.
+func withLock(owner reflect.Value, use func()) {
+	mu := field(owner, "mu").Addr().Interface().(sync.Locker)
+	mu.Lock()
+	defer mu.Unlock()
+	use()
+}
