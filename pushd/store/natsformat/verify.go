@@ -36,16 +36,17 @@ func (f Format) FindDamage(root string, replica bool, proceed func() bool) map[s
 func findDamage(folder string, replica bool, proceed func() bool) error {
 	paths := blockPaths(folder)
 	var first error
+	var buffer bytes.Buffer // a new one for each block would cause many garbage collections
 	total, unsafe := 0, false
 	for i, path := range paths {
 		if !proceed() {
 			break
 		}
 		harmless := func(tail []byte) bool { return i == len(paths)-1 && (replica || isRecordPrefix(tail)) }
-		if _, err := verifyFile(path, harmless); err == nil {
+		if _, err := verifyFile(path, &buffer, harmless); err == nil {
 			continue
 		}
-		size, err := verifyFile(path, harmless) // the server may have written during the first read
+		size, err := verifyFile(path, &buffer, harmless) // the server may have written during the first read
 		first = cmp.Or(first, err)
 		total += size
 		unsafe = unsafe || Format{}.NeedsSalvage(err)
@@ -100,8 +101,8 @@ func blockPaths(folder string) (paths []string) {
 
 // verifyFile returns the number of damaged bytes in a block, and their first place. harmless judges the bytes after
 // the last complete record.
-func verifyFile(path string, harmless func(tail []byte) bool) (int, error) {
-	block, err := os.ReadFile(path)
+func verifyFile(path string, buffer *bytes.Buffer, harmless func(tail []byte) bool) (int, error) {
+	block, err := readFile(path, buffer)
 	if err != nil && !errors.Is(err, syscall.EIO) {
 		return 0, nil // deleted meanwhile, or out of descriptors: no sign of damage
 	}
@@ -119,6 +120,18 @@ func verifyFile(path string, harmless func(tail []byte) bool) (int, error) {
 		err = unsafeToLoad{err}
 	}
 	return invalidBytes(tail, h), err
+}
+
+// readFile is os.ReadFile into a buffer.
+func readFile(path string, buffer *bytes.Buffer) ([]byte, error) {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	buffer.Reset()
+	_, err = buffer.ReadFrom(f)
+	return slices.Clip(buffer.Bytes()), err
 }
 
 // invalidBytes counts the bytes that are not part of a valid record.
