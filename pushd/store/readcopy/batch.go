@@ -14,6 +14,7 @@ type batch struct {
 	span
 	records []byte   // each is a position (8 bytes), the lengths of the subject (2) and of the body (4), and these two
 	keys    []uint64 // the hash of each record's subject, then its offset
+	tags    []byte   // the low byte of each key's hash, which find can search quickly
 }
 
 const recordHead = 8 + 2 + 4
@@ -34,10 +35,25 @@ func (b *batch) addMessage(subject string, m *store.Message) {
 		b.records = slices.Grow(b.records, max(needed, min(3*len(b.records), segmentBytes-len(b.records)+64<<10))) // few copies
 	}
 	start := len(b.records)
-	b.keys = append(b.keys, uint64(hashOf(subject))<<32|uint64(start))
+	b.addKey(uint64(hashOf(subject))<<32 | uint64(start))
 	b.records = le.AppendUint16(le.AppendUint64(b.records, m.Seq), uint16(len(subject)))
 	b.records = appendBody(append(le.AppendUint32(b.records, 0), subject...), m)
 	le.PutUint32(b.records[start+10:], uint32(len(b.records)-start-recordHead-len(subject)))
+}
+
+func (b *batch) addKey(key uint64) {
+	b.keys, b.tags = append(b.keys, key), append(b.tags, byte(key>>32))
+}
+
+// drop removes records from a batch that nobody reads yet.
+func (b *batch) drop(covers func(seq uint64, subject []byte) bool) {
+	keys := b.keys
+	b.keys, b.tags = nil, nil
+	for _, key := range keys {
+		if seq, subject, _ := b.record(key); !covers(seq, subject) {
+			b.addKey(key)
+		}
+	}
 }
 
 func (b *batch) record(key uint64) (seq uint64, subject, body []byte) {
@@ -106,7 +122,7 @@ func (b *batch) appendBlock(file []byte, keys []uint64) []byte {
 // join appends a batch that continues this one.
 func (b *batch) join(next *batch) {
 	for _, key := range next.keys {
-		b.keys = append(b.keys, key+uint64(len(b.records)))
+		b.addKey(key + uint64(len(b.records)))
 	}
 	b.records, b.upto, b.newest = append(b.records, next.records...), next.upto, max(b.newest, next.newest)
 }
@@ -114,7 +130,13 @@ func (b *batch) join(next *batch) {
 // find returns the messages of a subject as a block.
 func (b *batch) find(hash uint32, subject string) *block {
 	found := &block{subject: subject, loaded: b.records}
-	for _, key := range b.keys {
+	for i := 0; ; i++ {
+		skipped := bytes.IndexByte(b.tags[i:], byte(hash))
+		if skipped < 0 {
+			return found
+		}
+		i += skipped
+		key := b.keys[i]
 		if uint32(key>>32) != hash {
 			continue
 		}
@@ -122,5 +144,4 @@ func (b *batch) find(hash uint32, subject string) *block {
 			found.entries = append(found.entries, entry{seq, int64(uint32(key)) + recordHead + int64(len(name)), int64(len(body))})
 		}
 	}
-	return found
 }

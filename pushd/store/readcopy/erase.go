@@ -33,10 +33,7 @@ func (c *Copy) dropErased(b *batch) {
 	c.erasures = slices.DeleteFunc(c.erasures, func(e erasure) bool { return time.Since(e.at) > streams.StallMax })
 	for _, e := range c.erasures {
 		if b.after < e.upto {
-			b.keys = slices.DeleteFunc(b.keys, func(key uint64) bool {
-				seq, subject, _ := b.record(key)
-				return e.covers(seq, subject)
-			})
+			b.drop(e.covers)
 		}
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"os"
 	"slices"
 
+	"golang.org/x/sys/unix"
+
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
@@ -23,6 +25,7 @@ const (
 	blockHead   = 8
 	footerBytes = 4*8 + 4
 	readAhead   = 8 << 10 // of a block; most need no second read
+	bucketShift = 20
 )
 
 var (
@@ -48,6 +51,7 @@ type segment struct {
 	file      *os.File
 	size      int64
 	index     []uint64
+	buckets   [1<<(32-bucketShift) + 1]uint32 // where the entries with the same top bits of the hash start
 	blocksEnd int64
 }
 
@@ -61,6 +65,7 @@ func openSegment(path string) (*segment, error) {
 		f.Close()
 		return nil, fmt.Errorf("%s: %w", path, err)
 	}
+	_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_RANDOM) // only a hint
 	return s, nil
 }
 
@@ -84,10 +89,11 @@ func (s *segment) readIndex() error {
 	if checksum(end) != le.Uint32(footer[32:]) {
 		return errDamaged
 	}
-	s.index = make([]uint64, blocks)
-	for i := range s.index {
-		s.index[i] = le.Uint64(end[8*i:])
+	index := make([]uint64, blocks)
+	for i := range index {
+		index[i] = le.Uint64(end[8*i:])
 	}
+	s.setIndex(index)
 	return nil
 }
 
@@ -102,14 +108,32 @@ func (s *segment) readAt(offset, n int64) ([]byte, error) {
 
 // find returns nil if the segment has no message of a subject.
 func (s *segment) find(hash uint32, subject string) (*block, error) {
-	i, _ := slices.BinarySearch(s.index, uint64(hash)<<32)
-	for ; i < len(s.index) && uint32(s.index[i]>>32) == hash; i++ {
+	for i := s.search(hash); i < len(s.index) && uint32(s.index[i]>>32) == hash; i++ {
 		b, err := s.block(i, nil)
 		if err != nil || b.subject == subject {
 			return b, err
 		}
 	}
 	return nil, nil
+}
+
+// search returns the first index entry with at least a hash. A read searches every segment, so the buckets save it
+// most cache misses.
+func (s *segment) search(hash uint32) int {
+	low, high := s.buckets[hash>>bucketShift], s.buckets[hash>>bucketShift+1]
+	i, _ := slices.BinarySearch(s.index[low:high], uint64(hash)<<32)
+	return int(low) + i
+}
+
+// setIndex takes the sorted entries of the index.
+func (s *segment) setIndex(index []uint64) {
+	s.index = index
+	for _, entry := range index {
+		s.buckets[entry>>32>>bucketShift+1]++
+	}
+	for i := 1; i < len(s.buckets); i++ {
+		s.buckets[i] += s.buckets[i-1]
+	}
 }
 
 // block holds the messages of one subject in one segment.

@@ -2,8 +2,11 @@ package readcopy
 
 import (
 	"fmt"
+	"math"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -88,4 +91,23 @@ func FuzzSegment(f *testing.F) {
 		}
 		decodeResult("push.u.a", file)
 	})
+}
+
+func TestSearchMatchesABinarySearch(t *testing.T) {
+	for seed := range uint64(200) {
+		random, s := rand.New(rand.NewPCG(seed, 0)), &segment{}
+		spread := uint64(1) << random.IntN(33) // small values crowd the hashes together
+		hash := func() uint32 { return uint32(random.Uint64N(spread)) ^ -uint32(seed%2) }
+		var index []uint64
+		for offset := range random.Uint64N(500) {
+			index = append(index, uint64(hash())<<32|offset)
+		}
+		slices.Sort(index)
+		s.setIndex(index)
+		for _, h := range []uint32{0, math.MaxUint32, hash(), hash(), hash(), random.Uint32()} {
+			if want, _ := slices.BinarySearch(s.index, uint64(h)<<32); s.search(h) != want {
+				t.Fatalf("seed %d, hash %x: got %d, want %d", seed, h, s.search(h), want)
+			}
+		}
+	}
 }
