@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
-"""Fills a store, kills its nodes, and measures 4,000 users who return to them with a cold page cache. Each user has five
-messages of 256 B, which are spread over the whole store. Each node has a control group with a memory limit, and all run
-in a network namespace of their own, so this needs root. Prints a table in Markdown.
+"""Fills a store, kills its nodes, and measures three rounds of 4,000 users who return to them with a cold page cache.
+Each user has five messages of 256 B, which are spread over the whole store. Each node has a control group with
+a memory limit, and all run in a network namespace of their own, so this needs root. Prints a table in Markdown.
 
   scripts/bench-returning.py                                      about 10 minutes, and 4 GB of disk
   scripts/bench-returning.py --stored 500000 --replicas 3 --pushd /tmp/old/pushd
@@ -18,7 +18,7 @@ sys.path.insert(0, str(root / "scripts/peers"))
 from confine import Group
 from prepare import isolate
 
-USERS, EACH, BATCH, AT_ONCE, PATIENCE = 4000, 5, 2000, 500, 30
+USERS, ROUNDS, EACH, BATCH, AT_ONCE, PATIENCE = 4000, 3, 5, 2000, 500, 30
 DATA = b'"%s"' % (b"x" * 254)
 
 
@@ -69,6 +69,10 @@ class Node(Process):
         self.check()
         body = b"".join(b'{"user":"user-%s","class":"stored","data":%s}\n' % (str(user).encode(), DATA) for user in users)
         return bool(post(self.port + 1, "/v1/publish", body).get("stored") == len(users))
+
+    def replicas_in_sync(self) -> int:
+        stats = subprocess.run(["curl", "-s", "--unix-socket", "%s.sock" % self.state, "http://pushd/v1/stats"], capture_output=True).stdout
+        return stats.count(b'"in_sync":true')
 
     def request(self, user: int) -> bytes:
         return b"GET /connect?user=user-%d HTTP/1.1\r\nHost: localhost\r\n\r\n" % user
@@ -132,6 +136,13 @@ def cpu(processes: Sequence[Process]) -> float:
     return sum(process.cpu() for process in processes)
 
 
+def is_idle(processes: Sequence[Process]) -> bool:
+    """A node also reads its whole store in the background, to verify it or to build the read copy."""
+    before = cpu(processes)
+    time.sleep(2)
+    return cpu(processes) - before < 0.15 * len(processes)
+
+
 async def storm(servers: Sequence[Node | Centrifugo], users: list[int]) -> int:
     """Returns how many users have had all their messages in time."""
     slots = asyncio.Semaphore(AT_ONCE)
@@ -152,10 +163,18 @@ async def storm(servers: Sequence[Node | Centrifugo], users: list[int]) -> int:
 
 
 def serve(servers: Sequence[Node | Centrifugo], stored: int, processes: Sequence[Process]) -> list[str]:
-    """Returns the users who were served, and the CPU time for each."""
-    began, before = time.monotonic(), cpu(processes)
-    served = asyncio.run(storm(servers, random.Random(1).sample(range(stored // EACH), USERS)))
-    return ["{:,} in {:.1f} s".format(served, time.monotonic() - began), "%.2f ms" % ((cpu(processes) - before) / max(1, served) * 1e3)]
+    """Returns the users who were served in the slowest round, and the CPU time per user in each round."""
+    rounds, costs = [], []
+    for seed in range(ROUNDS):
+        wait("idle servers", lambda: is_idle(processes))
+        for server in servers:
+            if isinstance(server, Node):
+                server.forget_pages()
+        began, before = time.monotonic(), cpu(processes)
+        served = asyncio.run(storm(servers, random.Random(seed).sample(range(stored // EACH), USERS)))
+        rounds.append((time.monotonic() - began, served))
+        costs.append("%.2f" % ((cpu(processes) - before) / max(1, served) * 1e3))
+    return ["{1:,} in {0:.1f} s".format(*max(rounds)), ", ".join(costs) + " ms"]
 
 
 def measure_pushd(options: argparse.Namespace, folder: Path, stored: int, cleanup: ExitStack) -> list[str]:
@@ -168,10 +187,13 @@ def measure_pushd(options: argparse.Namespace, folder: Path, stored: int, cleanu
     def await_store() -> None:
         for node in nodes:
             wait("the store", lambda: node.store(["first"]))
+        wait("all replicas", lambda: len(nodes) == 1 or nodes[0].replicas_in_sync() == len(nodes))
 
-    await_store()
-    storing = "" if filled.exists() else fill(nodes[0], stored, nodes)
-    filled.touch()
+    storing = ""
+    if not filled.exists():  # otherwise an earlier run has ended with a crash
+        await_store()
+        storing = fill(nodes[0], stored, nodes)
+        filled.touch()
     peak = max(node.peak_mib() for node in nodes)
     for node in nodes:
         node.kill()
@@ -182,9 +204,6 @@ def measure_pushd(options: argparse.Namespace, folder: Path, stored: int, cleanu
         node.start()
     await_store()
     start = time.monotonic() - began
-    time.sleep(3)
-    for node in nodes:
-        node.forget_pages()
     served = serve(nodes, stored, nodes)
     return [storing, "{:,} MiB".format(disk >> 20), "%.0f s" % start, *served, "{:,} MiB".format(max(peak, *(node.peak_mib() for node in nodes)))]
 
