@@ -37,7 +37,7 @@ const (
 	ProblemEraseFailed      = "erase_failed"      // the data of an erased user cannot be overwritten on the node's disk
 	ProblemNATSPayload      = "nats_payload"      // the external NATS cannot store the largest allowed message
 	ProblemSyncUnsafe       = "store_sync_unsafe" // three replicas confirm messages before they are on disk
-	ProblemStoreMemoryLow   = "store_memory_low"  // the store is nearly too large to open within the memory limit
+	ProblemStoreMemoryLow   = "store_memory_low"  // the store's indexes take too much of the memory limit
 	ProblemRetention        = "retention_pending" // the store does not have the configured retention
 	ProblemStoreNotGrown    = "store_not_grown"   // three hosts have joined, but the store still has one replica
 	ProblemSettingsPending  = "settings_pending"  // the node cannot apply the item "settings"

@@ -8,21 +8,19 @@ import (
 	"github.com/pushfleet/pushfleet/internal/units"
 )
 
-// After a crash, the NATS server indexes every block again. It keeps each block's index for two minutes, and has no
-// setting for that. These sizes come from scripts/bench-returning.py.
+// The size of a store's indexes in memory, from heap profiles of scripts/bench-returning.py.
 const (
-	recoveryPerMessage  = 70
-	recoveryPerReceiver = 130
-	recoveryBase        = 50 << 20
+	heapPerMessage  = 8  // the index of the read copy
+	heapPerReceiver = 70 // the NATS server's index of subjects
 )
 
-// memoryShortage describes a replica that will soon be too large to open after a crash, or returns "". limit is that
-// of the node's control group, or 0.
+// memoryShortage describes a replica whose indexes are about to outgrow the node's memory, or returns "". limit is that
+// of the node's control group, or 0. By default, a node slows its writes when its live heap reaches 3/8 of that limit.
 func memoryShortage(s *jetstream.StreamState, limit int64) string {
-	need := int64(recoveryBase + recoveryPerMessage*s.Msgs + recoveryPerReceiver*s.NumSubjects)
-	if limit == 0 || need <= limit/5*4 {
+	need := int64(heapPerMessage*s.Msgs + heapPerReceiver*s.NumSubjects)
+	if limit == 0 || need <= limit/4 {
 		return ""
 	}
-	return fmt.Sprintf("after a crash, opening the store would need about %s, and the node's memory limit is %s: raise that limit, or lower inbox.bytes_max",
+	return fmt.Sprintf("the store's indexes take about %s, which is over a quarter of the node's memory limit of %s, so writes may slow down: raise that limit, or lower inbox.bytes_max",
 		units.Bytes(need), units.Bytes(limit))
 }
