@@ -32,7 +32,7 @@ func LimitCaches(s *server.Server, budget uint64) (err error) {
 			config.CacheExpire, config.SubjectStateExpire = cacheTime, cacheTime
 		}
 		for _, block := range blocks[:max(0, len(blocks)-1)] {
-			withLock(block, func() {
+			withLock(mutexOf(block), func() {
 				field(block, "cexp").Set(reflect.ValueOf(config.CacheExpire))
 				field(block, "fexp").Set(reflect.ValueOf(config.SubjectStateExpire))
 			})
@@ -45,14 +45,14 @@ func LimitCaches(s *server.Server, budget uint64) (err error) {
 func fileStores(s *server.Server) (stores []reflect.Value) {
 	account := reflect.ValueOf(s.GlobalAccount()).Elem()
 	var owner reflect.Value
-	withLock(account, func() { owner = field(account, "js").Elem() })
+	withLock(mutexOf(account).RLocker(), func() { owner = field(account, "js").Elem() })
 	if !owner.IsValid() { // JetStream is off
 		return nil
 	}
 	var streams []reflect.Value
-	withLock(owner, func() { streams = pointedTo(field(owner, "streams")) })
+	withLock(mutexOf(owner).RLocker(), func() { streams = pointedTo(field(owner, "streams")) })
 	for _, stream := range streams {
-		withLock(stream, func() {
+		withLock(mutexOf(stream).RLocker(), func() {
 			store, ok := field(stream, "store").Interface().(server.StreamStore)
 			if ok && store.Type() == server.FileStorage {
 				stores = append(stores, reflect.ValueOf(store).Elem())
@@ -64,7 +64,7 @@ func fileStores(s *server.Server) (stores []reflect.Value) {
 
 // blocksOf returns the settings and the msgBlocks of a fileStore.
 func blocksOf(store reflect.Value) (config server.FileStoreConfig, blocks []reflect.Value) {
-	withLock(store, func() {
+	withLock(mutexOf(store).RLocker(), func() {
 		config, blocks = field(store, "fcfg").Interface().(server.FileStoreConfig), pointedTo(field(store, "blks"))
 	})
 	return config, blocks
@@ -84,10 +84,13 @@ func field(owner reflect.Value, name string) reflect.Value {
 	return reflect.NewAt(f.Type(), f.Addr().UnsafePointer()).Elem()
 }
 
-// withLock calls use while it holds the mutex "mu" of a struct.
-func withLock(owner reflect.Value, use func()) {
-	mu := field(owner, "mu").Addr().Interface().(sync.Locker)
-	mu.Lock()
-	defer mu.Unlock()
+func mutexOf(owner reflect.Value) *sync.RWMutex {
+	return field(owner, "mu").Addr().Interface().(*sync.RWMutex)
+}
+
+// withLock calls use while it holds a lock, which it also releases after a panic.
+func withLock(lock sync.Locker, use func()) {
+	lock.Lock()
+	defer lock.Unlock()
 	use()
 }

@@ -108,7 +108,7 @@ func TestLimitCachesFollowsTheBudget(t *testing.T) {
 		var got []time.Duration
 		_, blocks := blocksOf(fileStores(s)[0])
 		for _, block := range blocks {
-			withLock(block, func() { got = append(got, time.Duration(field(block, "fexp").Int())) })
+			withLock(mutexOf(block), func() { got = append(got, time.Duration(field(block, "fexp").Int())) })
 		}
 		if !slices.Equal(got, want) {
 			t.Errorf("with %d bytes, the indexes last %v, want %v", budget, got, want)
