@@ -144,6 +144,7 @@ func assemble(c Config, gateway bool) (*Inbox, error) {
 	b.Provisioner = provision.New(client, c.Provision)
 	b.Log = msglog.New(client, b.Provisioner, msglog.Config{Arrived: c.Events.Arrived, From: c.From, Since: c.Since, Losses: c.Losses,
 		Rewound: b.rewound, Restored: b.restored, Damaged: c.Refetch, Polled: b.polled, Read: b.read})
+	c.Copy.ErasedAfter = b.erasedAfter
 	b.Copy = readcopy.New(client, b.Log, c.Copy, c.otherStoreNodes)
 	b.Acks = acks.New(client, b.Log, c.Acked)
 	b.Backlog = backlog.New(client, b.Log, b.Acks, backlog.Config{Parked: c.Parked, Evicted: c.Evicted, Belongs: c.Belongs,
@@ -212,6 +213,15 @@ func (b *Inbox) Forget(user string, deleted bool) {
 	if deleted {
 		b.Feed.ForgetFollows(user)
 	}
+}
+
+// erasedAfter is readcopy.Config.ErasedAfter.
+func (b *Inbox) erasedAfter(ctx context.Context, entry uint64) (func(subject string) bool, error) {
+	w, entries, err := b.Maintenance.Erasures(ctx, entry, maintenance.Recipients{})
+	if err != nil || len(entries) == 0 {
+		return nil, err
+	}
+	return func(subject string) bool { return w.Covers(streams.Messages, 1, []byte(subject), nil) }, nil
 }
 
 // Node returns the name of this node.

@@ -21,6 +21,18 @@ func (c *Copy) Hide(subject string) {
 	c.hidden[subject] = time.Now()
 }
 
+func (c *Copy) setInherited(isErased func(subject string) bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.inherited, c.opened = isErased, time.Now()
+}
+
+// isHidden needs mu.
+func (c *Copy) isHidden(subject string) bool {
+	_, hidden := c.hidden[subject]
+	return hidden || c.inherited != nil && time.Since(c.opened) < hiddenFor && c.inherited(subject)
+}
+
 // erasure is a call of Erase.
 type erasure struct {
 	covers func(seq uint64, subject []byte) bool

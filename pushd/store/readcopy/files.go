@@ -45,6 +45,11 @@ func (c *Copy) load(ctx context.Context, info *jetstream.StreamInfo) error {
 	if err != nil || found.identity != identityOf(info) || erased < c.config.Erased {
 		return c.remove()
 	}
+	isErased, err := c.config.ErasedAfter(ctx, erased)
+	if err != nil {
+		return err
+	}
+	c.setInherited(isErased)
 	c.openSegments(&found)
 	same, err := c.sharesHistory(ctx, &found)
 	if err == nil && same {

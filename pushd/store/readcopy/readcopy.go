@@ -12,6 +12,7 @@ package readcopy
 
 import (
 	"cmp"
+	"context"
 	"hash/fnv"
 	"maps"
 	"math"
@@ -38,6 +39,8 @@ type Config struct {
 	Dir string
 	// Erased is the last entry of the log of erasures that the replica has applied.
 	Erased uint64
+	// ErasedAfter tells the subjects that the entries after one have erased. The files may still have their messages.
+	ErasedAfter func(ctx context.Context, entry uint64) (isErased func(subject string) bool, err error)
 
 	// For tests. Zero values stand for the usual ones.
 	SegmentBytes int
@@ -63,6 +66,10 @@ type Copy struct {
 	mu       sync.RWMutex // for changing the following fields, which also needs writing
 	contents contents
 	hidden   map[string]time.Time // subjects that are being erased, and since when; needs only mu
+	// inherited tells the subjects whose erasure was unfinished when the files were opened, or is nil. They stay
+	// hidden as long as those of Hide.
+	inherited func(subject string) bool
+	opened    time.Time
 }
 
 // contents is what the files hold. The zero value is a copy that cannot answer.
@@ -165,9 +172,8 @@ func (c *Copy) answer(r *request) Result {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	have := &c.contents
-	_, hidden := c.hidden[r.Subject]
 	head, complete := c.tail.head(have.upto)
-	if have.identity != r.identity || r.After > head.upto || hidden || c.stale.Load() {
+	if have.identity != r.identity || r.After > head.upto || c.isHidden(r.Subject) || c.stale.Load() {
 		return Result{}
 	}
 	result, err := have.read(r, &head)

@@ -278,6 +278,27 @@ func TestRestartKeepsTheSegments(t *testing.T) {
 	}
 }
 
+func TestUnfinishedErasureIsHiddenAfterARestart(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1, "inbox.messages_max", "1000")
+	w.write(1000)
+	w.awaitCopy()
+	w.restart(func() {
+		w.erase(name(3))
+		w.erased = 0 // the replica has not applied it
+	})
+	w.awaitCopy()
+	if !bytes.Contains(w.files(), []byte("<"+name(3)+":")) {
+		t.Fatal("the copy was built again")
+	}
+	for _, x := range []*inboxtest.Node{w.node, w.gateway} {
+		query := readcopy.Query{Subject: streams.MessageSubject(false, []byte(name(3))), Count: 10, Bytes: 1000}
+		if got := x.Copy.Read(t.Context(), query)[0]; len(got.Messages) > 0 {
+			t.Errorf("the copy returns %d erased messages", len(got.Messages))
+		}
+	}
+}
+
 func TestDisplacedMessagesLeaveTheFiles(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, "inbox.messages_max", "10")
