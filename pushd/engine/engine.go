@@ -74,6 +74,8 @@ type Store struct {
 	Resumed bool
 	// Recovered has just verified the closed streams, or is nil.
 	Recovered *Recovery
+	// Progress follows the slow steps of the start; may be nil.
+	Progress *Progress
 }
 
 // Engine is open until Close.

@@ -16,6 +16,7 @@ const limitCachesEvery = 10 * time.Second
 // index rebuilds the outdated indexes of closed streams. The server would need far more memory for that.
 func (e *Engine) index(dir string) {
 	s := e.cfg.Store
+	s.beginPhase("indexing")
 	for _, config := range s.Format.StreamConfigs(dir) {
 		if s.Format.ConfigDamaged(dir, config.Name) {
 			continue

@@ -16,13 +16,22 @@ const LargeStore = 256 << 20
 
 // Recovery verifies a closed store, and rebuilds its indexes. The zero value is ready for one call of Run.
 type Recovery struct {
-	progress atomic.Pointer[recoveryPhase]
-	damage   map[string]error
+	damage map[string]error
 }
 
-type recoveryPhase struct {
+// Progress tells how far the opening of a store is. Its methods may be called from any goroutine.
+type Progress struct{ phase atomic.Pointer[openingPhase] }
+
+type openingPhase struct {
 	name       string
 	size, from uint64 // of the store, and bytesRead at the start of the phase
+}
+
+// beginPhase updates Store.Progress.
+func (s *Store) beginPhase(name string) {
+	if s.Progress != nil {
+		s.Progress.phase.Store(&openingPhase{name, s.Size(), bytesRead()})
+	}
 }
 
 // Size returns the bytes in the blocks of the streams.
@@ -41,23 +50,20 @@ func (s *Store) Size() (size uint64) {
 // Run has no time limit, but gives up when ctx is done. If it succeeds, pass the Recovery as Store.Recovered.
 func (r *Recovery) Run(ctx context.Context, cfg Config) error {
 	return cfg.Store.interruptible(ctx, func() error {
-		e, size := &Engine{cfg: cfg}, cfg.Store.Size()
-		r.progress.Store(&recoveryPhase{"verifying", size, bytesRead()})
+		e := &Engine{cfg: cfg}
 		dir, err := e.checkClosed(ctx)
 		if err != nil {
 			return err
 		}
 		r.damage = e.damage.list()
-		r.progress.Store(&recoveryPhase{"indexing", size, bytesRead()})
 		e.index(dir)
 		return nil
 	})
 }
 
-// Progress describes how far Run is. It may be called from any goroutine. The server tells nothing, so the figure is an
-// estimate from all that the process has read.
-func (r *Recovery) Progress() string {
-	phase := r.progress.Load()
+// String describes the progress. The server tells nothing, so the figure is an estimate from all that the process has read.
+func (p *Progress) String() string {
+	phase := p.phase.Load()
 	if phase == nil {
 		return "waiting for the previous process to close it"
 	}

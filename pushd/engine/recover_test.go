@@ -21,11 +21,13 @@ func recoverAfterCrash(t *testing.T, node string, store *engine.Store) *engine.R
 		t.Fatal(err)
 	}
 	r := &engine.Recovery{}
-	if err := r.Run(t.Context(), engine.Config{Node: node, Store: store, Log: slog.New(slog.DiscardHandler)}); err != nil {
+	watched := *store
+	watched.Progress = &engine.Progress{}
+	if err := r.Run(t.Context(), engine.Config{Node: node, Store: &watched, Log: slog.New(slog.DiscardHandler)}); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := os.Stat(index); err != nil || !strings.HasPrefix(r.Progress(), "indexing") {
-		t.Errorf("%s: %v", r.Progress(), err)
+	if _, err := os.Stat(index); err != nil || !strings.HasPrefix(watched.Progress.String(), "indexing") {
+		t.Errorf("%s: %v", watched.Progress, err)
 	}
 	return r
 }
@@ -41,6 +43,15 @@ func TestRecoveryOfASingleStoreKeepsItsFindings(t *testing.T) {
 	recovered.Recovered = recoverAfterCrash(t, "a", store)
 	if e = open(t, engine.Config{Node: "a", Store: &recovered}); e.Damage() == nil || e.DamageCount() != 1 {
 		t.Errorf("%d findings: %v", e.DamageCount(), e.Damage())
+	}
+}
+
+func TestStartWithoutRecoveryReportsProgress(t *testing.T) {
+	t.Parallel()
+	progress := &engine.Progress{}
+	open(t, engine.Config{Node: "a", Store: &engine.Store{Format: natsformat.Format{}, Dir: t.TempDir(), Max: 1 << 30, Progress: progress}})
+	if !strings.HasPrefix(progress.String(), "indexing") {
+		t.Errorf("the progress is %q", progress)
 	}
 }
 

@@ -102,6 +102,7 @@ func (e *Engine) checkClosed(ctx context.Context) (dir string, err error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return "", err
 	}
+	s.beginPhase("verifying")
 	if err := e.verifyClosed(ctx, dir, !s.Resumed && s.Recovered == nil); err != nil {
 		return "", err
 	}

@@ -289,6 +289,11 @@ func (m *Member) openEngine(ctx context.Context, want wanted, others *keeperapi.
 	if want.copies > 0 {
 		cfg.Store.Recovered = m.life.recovered
 	}
+	if want.copies > 0 && m.life.slow { // there was no recovery
+		cfg.Store.Progress = &engine.Progress{}
+		m.progress.Store(cfg.Store.Progress)
+		defer m.progress.Store(nil)
+	}
 	if want.copies > 0 && m.peers != nil {
 		cfg.Store.Opening = func() { m.dir.noteOpened(want.copies, others.Current) }
 	}

@@ -258,18 +258,19 @@ func (m *Member) recover(ctx context.Context, copies int) {
 		store.Copies = someAddress
 	}
 	m.life.slow, m.life.recovered = false, recovery
-	m.recovery.Store(recovery)
+	store.Progress = &engine.Progress{}
+	m.progress.Store(store.Progress)
 	m.c.Log.Info("opening a large store; ordinary messages are delivered meanwhile")
 	m.inBackground(storelife.Recover, func() error {
-		defer m.recovery.Store(nil)
+		defer m.progress.Store(nil)
 		return recovery.Run(ctx, engine.Config{Node: m.c.Node.NodeName, Shard: m.c.Node.Fleet.Shard, Store: &store, Log: m.c.Log, IgnoreWarning: natsformat.IsExpectedWarning})
 	})
 }
 
 // Recovery describes how far the node is with opening its large store, or returns "".
 func (m *Member) Recovery() string {
-	if r := m.recovery.Load(); r != nil {
-		return "this node is opening its store: " + r.Progress()
+	if p := m.progress.Load(); p != nil {
+		return "this node is opening its store: " + p.String()
 	}
 	return ""
 }

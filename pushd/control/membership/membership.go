@@ -45,7 +45,7 @@ type Member struct {
 
 	open     atomic.Pointer[engine.Engine]    // nil while there is none
 	problem  atomic.Pointer[pushdapi.Problem] // see Problem
-	recovery atomic.Pointer[engine.Recovery]  // while it runs
+	progress atomic.Pointer[engine.Progress]  // while a large store opens
 	replicas atomic.Int32                     // role.Copies
 
 	// These belong to the goroutine of runEngine.
