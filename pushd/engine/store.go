@@ -122,7 +122,7 @@ func (e *Engine) keep(ctx context.Context, o *server.Options) (err error) {
 	if o.StoreDir, err = e.checkClosed(ctx); err != nil {
 		return err
 	}
-	if !s.Resumed && s.Recovered == nil {
+	if !s.Resumed && s.Recovered == nil { // otherwise the previous process or the recovery has written the indexes
 		e.index(o.StoreDir)
 	}
 	if o.JetStreamMaxStore = s.Max; s.Max == 0 {

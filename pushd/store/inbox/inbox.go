@@ -221,6 +221,7 @@ func (b *Inbox) erasedAfter(ctx context.Context, entry uint64) (func(subject str
 	if err != nil || len(entries) == 0 {
 		return nil, err
 	}
+	// An erasure covers all of its user's earlier positions, so position 1 tests only the subject.
 	return func(subject string) bool { return w.Covers(streams.Messages, 1, []byte(subject), nil) }, nil
 }
 

@@ -39,7 +39,7 @@ type Config struct {
 	Dir string
 	// Erased is the last entry of the log of erasures that the replica has applied.
 	Erased uint64
-	// ErasedAfter tells the subjects that the entries after one have erased. The files may still have their messages.
+	// ErasedAfter returns a test for the subjects that were erased after an entry of that log, or nil if there are none.
 	ErasedAfter func(ctx context.Context, entry uint64) (isErased func(subject string) bool, err error)
 
 	// For tests. Zero values stand for the usual ones.
@@ -66,8 +66,8 @@ type Copy struct {
 	mu       sync.RWMutex // for changing the following fields, which also needs writing
 	contents contents
 	hidden   map[string]time.Time // subjects that are being erased, and since when; needs only mu
-	// inherited tells the subjects whose erasure was unfinished when the files were opened, or is nil. They stay
-	// hidden as long as those of Hide.
+	// inherited reports whether a subject's erasure was unfinished when the files were opened. It may be nil. Such a
+	// subject stays hidden for hiddenFor.
 	inherited func(subject string) bool
 	opened    time.Time
 }
