@@ -47,7 +47,9 @@ func reach(t *testing.T, nodes ...*testnode.Node) {
 			got := []string{n.Name()}
 			peers, _ = n.Engine().Peers()
 			for _, p := range peers {
-				got = append(got, p.ID)
+				if p.Address != "" { // a node joins before its engine listens
+					got = append(got, p.ID)
+				}
 			}
 			slices.Sort(got)
 			return slices.Equal(got, names)

@@ -50,26 +50,47 @@ func wantNoProblem(nodes ...*testnode.Node) {
 	}
 }
 
+// waitUntilStored sends stored messages through n until the store confirms one.
+func waitUntilStored(t *testing.T, n *testnode.Node) {
+	t.Helper()
+	waitFor(t, n.Name()+" has opened the store", func() bool {
+		got, err := n.API.Send(t.Context(), pushdapi.Send{User: "u", Class: "stored", Data: []byte("1")})
+		return err == nil && got.Stored == 1
+	})
+}
+
 func TestNodeThatCannotJoinIsNotReady(t *testing.T) {
 	t.Parallel()
-	keepers := testkeeper.Start(t, 1, nil)
-	first := fleetMember(t, keepers, "m", 1)
+	// A node loses its name to another after three missed heartbeats, so they must be far apart on a busy machine.
+	keepers := testkeeper.Start(t, 1, func(_ int, c *testkeeper.Config) { c.Timing.Beat = 3 * time.Second })
+	first := fleetMember(t, keepers, "m", 0)
 	everywhere := fleetMember(t, keepers, "n", 0, func(c *testnode.Config) { c.Fleet.Listen = ":0" })
 	reach(t, first, everywhere)
-	second := fleetMember(t, keepers, "a", 1)
-	wantProblem(t, second, pushdapi.ProblemSecondStore, "node m already holds", true)
-	second.Stop()
-	wantProblem(t, fleetMember(t, keepers, "m", 0), pushdapi.ProblemNameTaken, "--node-name", false)
+
+	namesake := fleetMember(t, keepers, "m", 0)
+	wantProblem(t, namesake, pushdapi.ProblemNameTaken, "--node-name", false)
+	namesake.Stop()
+
 	unbound := fleetMember(t, keepers, "o", 0, func(c *testnode.Config) { c.Fleet.Listen = "192.0.2.1:0" })
 	wantProblem(t, unbound, pushdapi.ProblemCannotJoin, "--fleet", false)
 	wantNoProblem(first, everywhere)
+}
 
-	waitFor(t, "n has opened the store", func() bool {
-		got, err := everywhere.API.Send(t.Context(), pushdapi.Send{User: "u", Class: "stored", Data: []byte("1")})
-		return err == nil && got.Stored == 1
-	})
+func TestSecondOrStoppedStoreIsAProblem(t *testing.T) {
+	t.Parallel()
+	keepers := testkeeper.Start(t, 1, nil)
+	first := fleetMember(t, keepers, "m", 1)
+	gateway := fleetMember(t, keepers, "n", 0)
+	waitUntilStored(t, gateway)
+
+	second := fleetMember(t, keepers, "a", 1)
+	wantProblem(t, second, pushdapi.ProblemSecondStore, "node m already holds", true)
+	second.Stop()
+	wantNoProblem(first, gateway)
+
+	waitUntilStored(t, gateway)
 	first.Stop()
-	wantProblem(t, everywhere, pushdapi.ProblemStoreUnavailable, "no connection", true)
+	wantProblem(t, gateway, pushdapi.ProblemStoreUnavailable, "no connection", true)
 }
 
 func TestFourthStoreRunsWithoutReplica(t *testing.T) {

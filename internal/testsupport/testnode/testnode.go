@@ -146,5 +146,5 @@ func (n *Node) Eventually(what string, f func(*pushdapi.Stats) bool) {
 			n.t.Fatal(err)
 		}
 		return len(s.SilentLoop) == 0 && f(s)
-	}, func() string { return fmt.Sprintf("last figures %+v", *s) })
+	}, func() string { return fmt.Sprintf("last figures %+v\nproblems %+v", *s, s.Problems) })
 }
