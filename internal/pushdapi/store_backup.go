@@ -9,6 +9,7 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"syscall"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/storebackup"
@@ -122,9 +123,12 @@ func (c *Client) await(ctx context.Context, method, path string, in, out any) er
 		return err
 	}
 	resp, err := c.open(ctx, method, path, nil, bytes.NewReader(body))
-	if err != nil {
-		return err
+	if err == nil {
+		defer resp.Body.Close()
+		err = json.NewDecoder(io.LimitReader(resp.Body, BodyMax)).Decode(out)
 	}
-	defer resp.Body.Close()
-	return json.NewDecoder(io.LimitReader(resp.Body, BodyMax)).Decode(out)
+	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) {
+		return fmt.Errorf("the node closed the connection before it reported the result (%w): repeat the request once the node runs again", err)
+	}
+	return err
 }
