@@ -23,6 +23,7 @@ type Format interface {
 	ConfigDamaged(root, stream string) bool
 	RestoreConfig(root, stream string, text []byte) error
 	BlockSizes(root, stream string) (map[string]int64, error)
+	HasIndex(root, stream string) bool
 	RemoveIndex(root, stream string) error
 	ReservePositions(root, stream string, last uint64) error
 	Wipe(ctx context.Context, root string, streams []string, firstNeeded map[string]uint64,

@@ -14,11 +14,12 @@ import (
 const limitCachesEvery = 10 * time.Second
 
 // index rebuilds the outdated indexes of closed streams. The server would need far more memory for that.
-func (e *Engine) index(dir string) {
+// With onlyMissing, it trusts the indexes that exist.
+func (e *Engine) index(dir string, onlyMissing bool) {
 	s := e.cfg.Store
 	s.beginPhase("indexing")
 	for _, config := range s.Format.StreamConfigs(dir) {
-		if s.Format.ConfigDamaged(dir, config.Name) {
+		if s.Format.ConfigDamaged(dir, config.Name) || onlyMissing && s.Format.HasIndex(dir, config.Name) {
 			continue
 		}
 		if err := filestore.Index(filepath.Join(s.Format.StreamsDir(dir), config.Name), s.Sync == 0); err != nil {

@@ -56,7 +56,7 @@ func (e *Engine) skip(dir string) error {
 
 // private opens the streams in a folder for nobody else.
 func (e *Engine) private(dir string) (c *nats.Conn, end func(), err error) {
-	e.index(dir)
+	e.index(dir, false)
 	most, err := room(dir)
 	if err != nil {
 		return nil, nil, err

@@ -56,7 +56,7 @@ func (r *Recovery) Run(ctx context.Context, cfg Config) error {
 			return err
 		}
 		r.damage = e.damage.list()
-		e.index(dir)
+		e.index(dir, false)
 		return nil
 	})
 }

@@ -55,6 +55,26 @@ func TestStartWithoutRecoveryReportsProgress(t *testing.T) {
 	}
 }
 
+// An erasure removes the index, and a server that stores nothing afterwards does not write it again.
+func TestUpgradeRebuildsAMissingIndexBeforeTheServerStarts(t *testing.T) {
+	t.Parallel()
+	store := engine.Store{Format: natsformat.Format{}, Dir: t.TempDir(), Max: 1 << 30, Sync: time.Second}
+	e := open(t, engine.Config{Node: "a", Store: new(store)})
+	fill(t, e, 1, 16<<20)
+	end(t, e)
+	path, _ := block(store.Dir)
+	index := filepath.Join(filepath.Dir(path), "index.db")
+	err := os.Remove(index)
+	if err != nil {
+		t.Fatal(err)
+	}
+	err = os.ErrNotExist
+	store.Resumed, store.Opening = true, func() { _, err = os.Stat(index) }
+	if open(t, engine.Config{Node: "a", Store: &store}); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestRecoveredReplicaCatchesUp(t *testing.T) {
 	t.Parallel()
 	engines, dirs, start := filledReplicas(t)

@@ -55,7 +55,7 @@ func (e *Engine) reopen(whileClosed func()) error {
 	err := e.server.ShutdownJetStream()
 	if err == nil {
 		whileClosed()
-		e.index(e.streamsRoot())
+		e.index(e.streamsRoot(), false)
 	}
 	e.reloads.Lock()
 	defer e.reloads.Unlock()

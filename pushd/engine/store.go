@@ -122,9 +122,8 @@ func (e *Engine) keep(ctx context.Context, o *server.Options) (err error) {
 	if o.StoreDir, err = e.checkClosed(ctx); err != nil {
 		return err
 	}
-	if !s.Resumed && s.Recovered == nil { // otherwise the previous process or the recovery has written the indexes
-		e.index(o.StoreDir)
-	}
+	// The previous process or the recovery has written the indexes, except those that an erasure has removed.
+	e.index(o.StoreDir, s.Resumed || s.Recovered != nil)
 	if o.JetStreamMaxStore = s.Max; s.Max == 0 {
 		if o.JetStreamMaxStore, err = room(o.StoreDir); err != nil {
 			return err

@@ -30,6 +30,12 @@ func (f Format) BlockSizes(root, stream string) (map[string]int64, error) {
 	return sizes, nil
 }
 
+// HasIndex reports whether a stream has an index file, which may be outdated.
+func (f Format) HasIndex(root, stream string) bool {
+	_, err := os.Stat(filepath.Join(f.StreamsDir(root), stream, blocksDir, indexFile))
+	return err == nil
+}
+
 // RemoveIndex makes the server read all blocks of a stream at its next start.
 func (f Format) RemoveIndex(root, stream string) error {
 	return os.RemoveAll(filepath.Join(f.StreamsDir(root), stream, blocksDir, indexFile))
