@@ -102,6 +102,7 @@ type Engine struct {
 	tasks       sync.WaitGroup // end with it
 	damage      damage
 	checkpoints checkpoints
+	replay      replay
 	disk        diskWatch
 	storeBytes  atomic.Int64          // at the last call of Figures
 	leaderless  atomic.Int64          // a time.Duration; see countLeaderless

@@ -30,7 +30,9 @@ func (e *Engine) Figures() Figures {
 	}
 	if e.cfg.Store != nil {
 		f.Damaged = e.DamageCount()
-		if z, err := e.report(nil); err == nil {
+		if e.isReplaying() { // a report would wait for the end of the replay
+			f.StoreBytes, f.StoreMax = int64(e.cfg.Store.Size()), e.storeMax
+		} else if z, err := e.report(nil); err == nil {
 			f.StoreBytes, f.StoreMax = int64(z.Store), e.storeMax
 			e.storeBytes.Store(f.StoreBytes)
 		}

@@ -61,13 +61,18 @@ func (r *Recovery) Run(ctx context.Context, cfg Config) error {
 	})
 }
 
-// String describes the progress. The server tells nothing, so the figure is an estimate from all that the process has read.
+// String describes the progress.
 func (p *Progress) String() string {
 	phase := p.phase.Load()
 	if phase == nil {
 		return "waiting for the previous process to close it"
 	}
-	return fmt.Sprintf("%s, about %d of %d MiB", phase.name, min(bytesRead()-phase.from, phase.size)>>20, phase.size>>20)
+	return phase.String()
+}
+
+// String gives all that the process has read, because the server tells nothing. It may read a block several times.
+func (p *openingPhase) String() string {
+	return fmt.Sprintf("%s, with %d MiB read so far from a store of %d MiB", p.name, (bytesRead()-p.from)>>20, p.size>>20)
 }
 
 func bytesRead() (n uint64) {

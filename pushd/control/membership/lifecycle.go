@@ -269,8 +269,14 @@ func (m *Member) recover(ctx context.Context, copies int) {
 
 // Recovery describes how far the node is with opening its large store, or returns "".
 func (m *Member) Recovery() string {
+	const opening = "this node is opening its store: "
 	if p := m.progress.Load(); p != nil {
-		return "this node is opening its store: " + p.String()
+		return opening + p.String()
+	}
+	if e := m.Engine(); e != nil {
+		if progress := e.Replay(); progress != "" {
+			return opening + progress
+		}
 	}
 	return ""
 }

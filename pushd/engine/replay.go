@@ -1,0 +1,57 @@
+package engine
+
+import (
+	"sync"
+
+	"github.com/nats-io/nats-server/v2/server"
+)
+
+// replay follows a replica that has started after a crash. The server then cuts each stream back to its last Raft
+// snapshot, for which it reads all blocks, and applies the log again. It runs meanwhile, but keeps the stream locked.
+type replay struct {
+	mu      sync.Mutex
+	targets map[string]uint64 // by Raft group: the index that was committed when it was first seen, or 0 once that is applied
+	phase   *openingPhase     // nil unless a replay is under way
+}
+
+// update reports whether a group may still be replaying. A phase begins only at the second look, because a busy
+// stream is always a little behind.
+func (r *replay) update(groups map[string]server.RaftzGroup, size func() uint64) (replaying bool) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	before, certain := r.targets, false
+	r.targets = make(map[string]uint64, len(groups))
+	for name, group := range groups {
+		target, seen := before[name]
+		if !seen {
+			target = group.Committed
+		}
+		if group.Applied >= target {
+			target = 0
+		}
+		r.targets[name] = target
+		replaying, certain = replaying || target > 0, certain || target > 0 && seen
+	}
+	switch {
+	case !certain:
+		r.phase = nil
+	case r.phase == nil:
+		r.phase = &openingPhase{"replaying its Raft log", size(), bytesRead()}
+	}
+	return replaying
+}
+
+func (e *Engine) isReplaying() bool {
+	groups := e.server.Raftz(&server.RaftzOptions{AccountFilter: globalAccount})
+	return e.replay.update((*groups)[globalAccount], e.cfg.Store.Size)
+}
+
+// Replay describes the progress of a replay that the last call of Figures has found, or returns "".
+func (e *Engine) Replay() string {
+	e.replay.mu.Lock()
+	defer e.replay.mu.Unlock()
+	if e.replay.phase == nil {
+		return ""
+	}
+	return e.replay.phase.String()
+}
