@@ -22,6 +22,9 @@ type erasure struct {
 	User  []byte            `json:"user"`  // SHA-256 of the name as it is written in a subject
 	Upto  map[string]uint64 `json:"upto"`  // by stream: the user's records up to here are deleted
 	After map[string]uint64 `json:"after"` // by stream: a position that was written after the deletion
+	// Begun is set instead in an entry that precedes the deletion of the user's messages up to that position. The read
+	// copies drop them, so that none of them is served if the erasure is interrupted before its last entry.
+	Begun uint64 `json:"begun,omitempty"`
 }
 
 // Recipients knows the records of jobs that list users.
@@ -79,11 +82,16 @@ func (op *Operator) Erase(ctx context.Context, user string, jobs Recipients) (do
 		if info.State.LastSeq == 0 {
 			continue
 		}
-		if s.stream == streams.Jobs {
+		switch s.stream {
+		case streams.Jobs:
 			err = op.leaveJobs(ctx, user, jobs)
+		case streams.Messages:
+			_, err = op.logErasure(ctx, &erasure{User: e.User, Begun: info.State.LastSeq})
 		}
 		for _, subject := range s.subjects {
-			err = errors.Join(err, op.client.Purge(ctx, s.stream, subject, info.State.LastSeq))
+			if err == nil {
+				err = op.client.Purge(ctx, s.stream, subject, info.State.LastSeq)
+			}
 		}
 		if err != nil {
 			return done, err
@@ -169,28 +177,45 @@ func (op *Operator) logErasure(ctx context.Context, e *erasure) (uint64, error) 
 	return op.client.Append(ctx, streams.ErasureSubject, data)
 }
 
-// Erasures returns the records to overwrite for the log's entries after a position, and the numbers
-// of those entries.
-func (op *Operator) Erasures(ctx context.Context, after uint64, jobs Recipients) (w engine.Wipe, entries []uint64, err error) {
+// Erasures is what a replica must do for a part of the log of erasures. Entry is 0 if that part is empty.
+type Erasures struct {
+	engine.Wipe
+	Finished []uint64 // the entries that end an erasure
+	// CoversCopy reports whether the read copy must drop a message. It covers no position after CopyUpto.
+	CoversCopy func(seq uint64, subject []byte) bool
+	CopyUpto   uint64
+}
+
+// Erasures reads the log's entries after a position.
+func (op *Operator) Erasures(ctx context.Context, after uint64, jobs Recipients) (w Erasures, err error) {
 	type key struct {
 		stream string
 		user   [sha256.Size]byte
 	}
-	upto := map[key]uint64{}
+	upto, copied := map[key]uint64{}, map[[sha256.Size]byte]uint64{}
 	w.After = map[string]uint64{}
 	err = op.client.Scan(ctx, streams.Range{Stream: streams.Erasures, After: after, Upto: streams.Unlimited}, func(s *streams.Record) error {
 		var e erasure
 		w.Entry = s.Seq
-		entries = append(entries, s.Seq)
 		if json.Unmarshal(s.Data, &e) != nil || len(e.User) != sha256.Size {
 			return nil
 		}
+		if e.Begun == 0 {
+			w.Finished = append(w.Finished, s.Seq)
+		}
+		user := [sha256.Size]byte(e.User)
 		for stream, seq := range e.Upto {
-			k := key{stream, [sha256.Size]byte(e.User)}
+			k := key{stream, user}
 			upto[k], w.After[stream] = max(upto[k], seq), max(w.After[stream], e.After[stream])
 		}
+		copied[user] = max(copied[user], e.Begun, e.Upto[streams.Messages])
+		w.CopyUpto = max(w.CopyUpto, e.Begun, e.After[streams.Messages])
 		return nil
 	})
+	w.CoversCopy = func(seq uint64, subject []byte) bool {
+		name, ok := bytes.CutPrefix(subject, []byte(streams.UserPrefix))
+		return ok && seq <= copied[sha256.Sum256(name)]
+	}
 	groupsOf := streams.AppendName(nil, []byte(store.GroupsOf("")))
 	w.Covers = func(stream string, seq uint64, subject, payload []byte) bool {
 		erased := func(name []byte) bool { return seq <= upto[key{stream, sha256.Sum256(name)}] }
@@ -208,5 +233,5 @@ func (op *Operator) Erasures(ctx context.Context, after uint64, jobs Recipients)
 		}
 		return false
 	}
-	return w, entries, err
+	return w, err
 }

@@ -50,8 +50,8 @@ func (c *Copy) dropErased(b *batch) {
 	}
 }
 
-// Erase removes the messages that the log of erasures covers up to an entry, from the files and from memory. All of them
-// lie before upto. If that fails, it deletes the whole copy. An error means that messages may still be on the disk.
+// Erase removes the messages that the log of erasures covers up to an entry, from the files and from memory. None of them
+// lies after upto. If that fails, it deletes the whole copy. An error means that messages may still be on the disk.
 func (c *Copy) Erase(ctx context.Context, entry, upto uint64, covers func(seq uint64, subject []byte) bool) error {
 	if c.config.Dir == "" {
 		return nil

@@ -165,14 +165,17 @@ func (w *world) erase(user string) (apply func()) {
 	if _, err := w.plain.Maintenance.Erase(w.t.Context(), user, maintenance.Recipients{}); err != nil {
 		w.t.Fatal(err)
 	}
-	wipe, _, err := w.plain.Maintenance.Erasures(w.t.Context(), w.erased, maintenance.Recipients{})
+	return w.readErasures()
+}
+
+func (w *world) readErasures() (apply func()) {
+	wipe, err := w.plain.Maintenance.Erasures(w.t.Context(), w.erased, maintenance.Recipients{})
 	if err != nil {
 		w.t.Fatal(err)
 	}
 	w.erased = wipe.Entry
 	return func() {
-		covers := func(seq uint64, subject []byte) bool { return wipe.Covers(streams.Messages, seq, subject, nil) }
-		if err := w.node.Copy.Erase(w.t.Context(), wipe.Entry, wipe.After[streams.Messages], covers); err != nil {
+		if err := w.node.Copy.Erase(w.t.Context(), wipe.Entry, wipe.CopyUpto, wipe.CoversCopy); err != nil {
 			w.t.Fatal(err)
 		}
 	}
@@ -297,6 +300,33 @@ func TestUnfinishedErasureIsHiddenAfterARestart(t *testing.T) {
 			t.Errorf("the copy returns %d erased messages", len(got.Messages))
 		}
 	}
+}
+
+// The erasing node has crashed after it deleted the messages from the log, and before it wrote the last entry.
+func TestInterruptedErasureLeavesTheCopy(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1, "inbox.messages_max", "1000")
+	w.write(400)
+	w.awaitCopy()
+	done, err := w.plain.Maintenance.Erase(t.Context(), name(3), maintenance.Recipients{})
+	if err != nil || done.Messages == 0 {
+		t.Fatal(done, err)
+	}
+	erasures, err := w.plain.Client.JS.Stream(t.Context(), streams.Erasures)
+	if err == nil {
+		err = erasures.DeleteMsg(t.Context(), done.Entry)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	if pending, err := w.plain.Maintenance.Erasures(t.Context(), 0, maintenance.Recipients{}); err != nil || len(pending.After) > 0 {
+		t.Errorf("records that may still exist would be overwritten in %v: %v", pending.After, err)
+	}
+	w.readErasures()()
+	w.expectErased(name(3))
+	w.restart(func() {})
+	w.awaitCopy()
+	w.compare("interrupted erasure")
 }
 
 func TestDisplacedMessagesLeaveTheFiles(t *testing.T) {

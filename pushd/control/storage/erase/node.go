@@ -10,7 +10,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/store/natsformat"
-	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
 const (
@@ -119,24 +118,22 @@ func (e *Eraser) wipe(ctx context.Context, replica *engine.Engine) (checked bool
 		return false, nil
 	}
 	wiped, _ := replica.Wiped()
-	w, entries, err := b.Maintenance.Erasures(ctx, wiped, recipients)
-	if err != nil || len(entries) == 0 {
+	w, err := b.Maintenance.Erasures(ctx, wiped, recipients)
+	if err != nil || w.Entry == 0 {
 		return err == nil, nil // an outage of the store is reported elsewhere
 	}
-	w.Also = func() error {
-		return b.Copy.Erase(ctx, w.Entry, w.After[streams.Messages], func(seq uint64, subject []byte) bool { return w.Covers(streams.Messages, seq, subject, nil) })
-	}
-	if err := replica.Wipe(ctx, w); err != nil {
+	w.Also = func() error { return b.Copy.Erase(ctx, w.Entry, w.CopyUpto, w.CoversCopy) }
+	if err := replica.Wipe(ctx, w.Wipe); err != nil {
 		return true, err
 	}
-	e.Log.Info("overwrote the data of erased users in this node's replica", "erasures", len(entries))
+	e.Log.Info("overwrote the data of erased users in this node's replica", "erasures", len(w.Finished))
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if slices.ContainsFunc(entries, func(entry uint64) bool { return !e.announced[entry] }) {
+	if slices.ContainsFunc(w.Finished, func(entry uint64) bool { return !e.announced[entry] }) {
 		b.Feed.ReloadFollows()
 		b.Backlog.DropCache()
 	}
-	for _, entry := range entries {
+	for _, entry := range w.Finished {
 		delete(e.announced, entry)
 	}
 	return true, nil
