@@ -25,6 +25,13 @@ func (m *Member) HasStore() bool {
 	return m.Replicas() > 0 || m.c.Node.Fleet.Inbox > 0 && m.c.Node.Fleet.NATS != ""
 }
 
+// OwnsReplica reports whether the node's directory has the store or a replica, even if that is not open at present.
+func (m *Member) OwnsReplica() bool {
+	fleet := &m.c.Node.Fleet
+	_, recorded := m.Store(fleet.Shard).On(m.c.Node.NodeName)
+	return fleet.Inbox > 0 && fleet.NATS == "" && (recorded || m.peers == nil || m.Replicas() > 0)
+}
+
 // onlyHost reports whether the node's identity lists a single keeper, and the node may hold the main shard.
 func (m *Member) onlyHost() bool {
 	state, err := identity.Dir(m.c.Node.Keeper.IdentityDir).State()

@@ -43,6 +43,8 @@ type Config struct {
 	Engine   func() *engine.Engine // may return nil
 	Shard    string                // of the node's replica; "" is the main shard
 	Shards   func() []string       // of the fleet; none without a store
+	// OwnsReplica reports whether Dir has a replica of the fleet's store, even if that is closed.
+	OwnsReplica func() bool
 	// Inbox returns the node's access to a shard, or nil. It may wait for the shard until ctx ends.
 	Inbox func(ctx context.Context, shard string) *inbox.Inbox
 	// Peers returns the names of the other nodes, and Ask the answer of one of them, or nil.

@@ -27,7 +27,11 @@ func (e *Eraser) Answer(question string) []byte {
 	if engine != nil {
 		wiped, r.Replica = engine.Wiped()
 	}
-	r.OldCopies = engine.OldCopies(natsformat.Format{}, e.Dir)
+	if !r.Replica && e.OwnsReplica() { // it is closed for an upgrade or a recovery, and is wiped once it has opened
+		r.Replica = true
+	} else {
+		r.OldCopies = engine.OldCopies(natsformat.Format{}, e.Dir)
+	}
 
 	e.mu.Lock()
 	defer e.mu.Unlock()
