@@ -24,7 +24,7 @@ type Progress struct{ phase atomic.Pointer[openingPhase] }
 
 type openingPhase struct {
 	name       string
-	size, from uint64 // of the store, and bytesRead at the start of the phase
+	size, from uint64 // of the store or 0, and bytesRead at the start of the phase
 }
 
 // beginPhase updates Store.Progress.
@@ -72,7 +72,11 @@ func (p *Progress) String() string {
 
 // String gives all that the process has read, because the server tells nothing. It may read a block several times.
 func (p *openingPhase) String() string {
-	return fmt.Sprintf("%s, with %d MiB read so far from a store of %d MiB", p.name, (bytesRead()-p.from)>>20, p.size>>20)
+	text := fmt.Sprintf("%s, with %d MiB read so far", p.name, (bytesRead()-p.from)>>20)
+	if p.size > 0 {
+		text += fmt.Sprintf(" from a store of %d MiB", p.size>>20)
+	}
+	return text
 }
 
 func bytesRead() (n uint64) {

@@ -16,7 +16,7 @@ type replay struct {
 
 // update reports whether a group may still be replaying. A phase begins only at the second look, because a busy
 // stream is always a little behind.
-func (r *replay) update(groups map[string]server.RaftzGroup, size func() uint64) (replaying bool) {
+func (r *replay) update(groups map[string]server.RaftzGroup) (replaying bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	before, certain := r.targets, false
@@ -36,14 +36,14 @@ func (r *replay) update(groups map[string]server.RaftzGroup, size func() uint64)
 	case !certain:
 		r.phase = nil
 	case r.phase == nil:
-		r.phase = &openingPhase{"replaying its Raft log", size(), bytesRead()}
+		r.phase = &openingPhase{name: "replaying its Raft log", from: bytesRead()} // the streams have been cut back, so their size says nothing
 	}
 	return replaying
 }
 
 func (e *Engine) isReplaying() bool {
 	groups := e.server.Raftz(&server.RaftzOptions{AccountFilter: globalAccount})
-	return e.replay.update((*groups)[globalAccount], e.cfg.Store.Size)
+	return e.replay.update((*groups)[globalAccount])
 }
 
 // Replay describes the progress of a replay that the last call of Figures has found, or returns "".

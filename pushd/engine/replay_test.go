@@ -22,8 +22,8 @@ func TestReplayEndsAtWhatWasCommittedAtTheStart(t *testing.T) {
 		{groups{"a": {Committed: 150, Applied: 140}, "b": {Committed: 7, Applied: 2}}, true, true},
 		{groups{"a": {}, "b": {Committed: 9, Applied: 7}}, false, false}, // a is being copied from its leader
 	} {
-		replaying := e.replay.update(step.groups, func() uint64 { return 300 << 20 })
-		if replaying != step.replaying || strings.HasSuffix(e.Replay(), "of 300 MiB") != step.shown {
+		replaying := e.replay.update(step.groups)
+		if replaying != step.replaying || strings.HasPrefix(e.Replay(), "replaying") != step.shown {
 			t.Errorf("step %d: replaying %v, progress %q", i, replaying, e.Replay())
 		}
 	}
