@@ -1,11 +1,13 @@
 package msglog
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"sync"
 	"time"
 
+	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -56,6 +58,8 @@ func (h *health) fault(now time.Time) error {
 	switch _, paused := errors.AsType[*streams.PausedError](h.openErr); {
 	case paused:
 		return h.openErr
+	case errors.Is(h.openErr, nats.ErrReconnectBufExceeded), errors.Is(h.openErr, nats.ErrNoResponders), errors.Is(h.openErr, context.DeadlineExceeded):
+		return streams.ErrNoLeader // the library's words for a store that did not respond
 	case h.openErr != nil:
 		return fmt.Errorf("the store cannot be opened: %w", h.openErr)
 	case h.answered.IsZero():

@@ -6,6 +6,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/nats-io/nats.go"
+
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/provision"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
@@ -31,6 +33,8 @@ func TestHealth(t *testing.T) {
 	f(0, errWritesFail)
 	writes.record(h.answered, h.answered, store.WriteResult{})
 	f(0, nil)
+	h.opened(nats.ErrReconnectBufExceeded)
+	f(0, streams.ErrNoLeader)
 	h.opened(provision.ErrForeign)
 	f(0, provision.ErrForeign)
 }

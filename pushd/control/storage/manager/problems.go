@@ -132,7 +132,8 @@ func (r *Manager) openingStore() bool {
 func (r *Manager) storeFault() error {
 	if b := r.now.Load(); b != nil {
 		if err := b.Fault(); err != nil {
-			return fmt.Errorf("%w; %s", err, cmp.Or(r.missingStore(), r.missingReplicas(), "check the nodes with --inbox, or the NATS servers, and their disks"))
+			const advice = "a start or an election takes some seconds; if this lasts, check the nodes with --inbox, or the NATS servers, and their disks"
+			return fmt.Errorf("%w; %s", err, cmp.Or(r.missingStore(), r.missingReplicas(), advice))
 		}
 		return nil
 	}
