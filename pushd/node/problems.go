@@ -22,7 +22,7 @@ func (n *Node) problems() (all []pushdapi.Problem) {
 		n.cfg.MissingItemProblem(n.items),
 		credentials.NameProblem(n.shared.TLS, n.items.Domains.Get()),
 		n.converge.Problem(),
-		n.eraser.Problem(),
+		n.eraser.Problem(time.Now()),
 		n.items.FileProblem(n.ticketFile.Failing(time.Now())),
 		n.pusher.problem(),
 		tune.BudgetProblem(n.knobs.registry, n.cfg.MemoryLimit),

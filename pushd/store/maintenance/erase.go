@@ -64,6 +64,8 @@ func (op *Operator) Erase(ctx context.Context, user string, jobs Recipients) (do
 	if err != nil {
 		return done, err
 	}
+	// A caller that hangs up must not leave deleted records that no replica overwrites. Each request has its own timeout.
+	ctx = context.WithoutCancel(ctx)
 	hash := sha256.Sum256(streams.AppendName(nil, []byte(user)))
 	e := erasure{User: hash[:], Upto: map[string]uint64{}, After: map[string]uint64{}}
 	for _, s := range []struct {

@@ -63,6 +63,8 @@ type Eraser struct {
 	forgets   map[string]bool // by request ID: true once finished
 	announced map[uint64]bool // entries of the log that are not wiped yet, and of which the node was told
 	wipeErr   error           // of the last attempt
+
+	unfinishedSince time.Time // when the oldest unfinished erasure began, or zero
 }
 
 // New returns an Eraser. A node with a replica must also call Run.

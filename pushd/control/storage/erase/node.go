@@ -9,6 +9,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/pushd/store/maintenance"
 	"github.com/pushfleet/pushfleet/pushd/store/natsformat"
 )
 
@@ -80,6 +81,8 @@ func (e *Eraser) Run(ctx context.Context, replica *engine.Engine) {
 	if _, ok := replica.Wiped(); !ok {
 		return
 	}
+	var unfinished maintenance.Unfinished
+	defer e.setUnfinished(time.Time{})
 	for pause := time.Second; ; {
 		select {
 		case <-ctx.Done():
@@ -99,18 +102,41 @@ func (e *Eraser) Run(ctx context.Context, replica *engine.Engine) {
 			e.wipeErr = err
 		}
 		e.mu.Unlock()
+		if checked {
+			e.checkUnfinished(ctx, &unfinished)
+		}
 	}
 }
 
-// Problem returns nil unless the last attempt to overwrite an erased user's data has failed.
-func (e *Eraser) Problem() *pushdapi.Problem {
+// checkUnfinished looks for erasures whose node has crashed, or has lost the store, before it had finished them.
+func (e *Eraser) checkUnfinished(ctx context.Context, u *maintenance.Unfinished) {
+	ctx, cancel := context.WithTimeout(ctx, checkEvery) // a long log takes several calls, and does not delay a wipe
+	defer cancel()
+	if b := e.Inbox(ctx, e.Shard); b != nil && u.Update(ctx, b.Maintenance) == nil {
+		e.setUnfinished(u.Oldest())
+	}
+}
+
+func (e *Eraser) setUnfinished(since time.Time) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
-	if e.wipeErr == nil {
-		return nil
+	e.unfinishedSince = since
+}
+
+// Problem returns nil unless an erased user's data is still on the node's disk, because the last attempt to
+// overwrite it has failed, or because the erasure was interrupted.
+func (e *Eraser) Problem(now time.Time) *pushdapi.Problem {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	switch {
+	case e.wipeErr != nil:
+		return &pushdapi.Problem{Code: pushdapi.ProblemEraseFailed,
+			Message: "the data of an erased user is still on this node's disk: " + e.wipeErr.Error() + "; the node keeps trying, so check its disk, or replace the replica"}
+	case !e.unfinishedSince.IsZero() && now.Sub(e.unfinishedSince) > waitMax:
+		return &pushdapi.Problem{Code: pushdapi.ProblemEraseFailed,
+			Message: "the erasure that began at " + e.unfinishedSince.UTC().Format(time.DateTime) + " UTC was interrupted, so the user's data is still on this node's disk; run pushctl erase for that user again"}
 	}
-	return &pushdapi.Problem{Code: pushdapi.ProblemEraseFailed,
-		Message: "the data of an erased user is still on this node's disk: " + e.wipeErr.Error() + "; the node keeps trying, so check its disk, or replace the replica"}
+	return nil
 }
 
 // wipe applies the entries that the replica has not applied. checked is false while the store is away.
