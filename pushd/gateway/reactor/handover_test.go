@@ -93,3 +93,28 @@ func TestListenUpdatesTheClock(t *testing.T) {
 		}
 	})
 }
+
+func TestLastCallBeforeLeaveSucceeds(t *testing.T) {
+	knobs := start(t, Config{Loops: 1}).loop.Knobs
+	for range 50 {
+		l, err := New(Config{Loops: 1, Later: true, Clock: NewClock(), Knobs: knobs})
+		if err != nil {
+			t.Fatal(err)
+		}
+		go l.Run(&spy{loop: l}, func(error) {})
+		if err := l.Do(endedFirst{context.Background(), l}, func() { l.Leave(nil) }); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
+// endedFirst holds up the caller of Do until the loop has ended, as a busy machine can.
+type endedFirst struct {
+	context.Context
+	loop *Loop
+}
+
+func (c endedFirst) Done() <-chan struct{} {
+	<-c.loop.ended
+	return nil
+}

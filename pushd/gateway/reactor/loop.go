@@ -207,7 +207,12 @@ func (l *Loop) Do(ctx context.Context, f func()) error {
 	case <-done:
 		return nil
 	case <-l.ended:
-		return errLeft
+		select {
+		case <-done: // f ran in one of the loop's last turns
+			return nil
+		default:
+			return errLeft
+		}
 	case <-ctx.Done():
 		return fmt.Errorf("loop %d is busy: %w", l.Index, ctx.Err())
 	}
