@@ -66,30 +66,42 @@ func newStreamResponse(c net.Conn, chunked bool) *streamResponse {
 
 // begin writes the head, unless it was written before.
 func (s *streamResponse) begin() {
+	if !s.begun {
+		s.raw(s.head())
+	}
+}
+
+// head returns the head the first time, and then nothing.
+func (s *streamResponse) head() []byte {
 	if s.begun {
-		return
+		return nil
 	}
 	s.begun = true
 	head := "HTTP/1.1 200 OK\r\nContent-Type: application/x-ndjson\r\nCache-Control: no-store\r\n"
 	if s.chunked {
 		head += "Transfer-Encoding: chunked\r\n"
 	}
-	s.raw([]byte(head + "Connection: close\r\n\r\n"))
+	return []byte(head + "Connection: close\r\n\r\n")
 }
 
-func (s *streamResponse) write(lines []byte) {
-	s.begin()
-	if s.chunked {
-		lines = append(append(fmt.Appendf(nil, "%x\r\n", len(lines)), lines...), "\r\n"...)
+// frame returns the bytes that carry lines, after the head if that is still due.
+func (s *streamResponse) frame(lines []byte) []byte {
+	if !s.chunked {
+		return append(s.head(), lines...)
 	}
-	s.raw(lines)
+	return append(append(fmt.Appendf(s.head(), "%x\r\n", len(lines)), lines...), "\r\n"...)
 }
 
+func (s *streamResponse) write(lines []byte) { s.raw(s.frame(lines)) }
+
+// end uses a single write. A proxy that is built on net/http can close the connection as soon as it has passed on
+// the head, and then forwards only what arrived together with the head.
 func (s *streamResponse) end(lines []byte) {
-	s.write(lines)
+	b := s.frame(lines)
 	if s.chunked {
-		s.raw([]byte("0\r\n\r\n"))
+		b = append(b, "0\r\n\r\n"...)
 	}
+	s.raw(b)
 }
 
 func (s *streamResponse) raw(b []byte) {
@@ -139,10 +151,15 @@ func (h *heldResponse) addBlock() {
 }
 
 func (h *heldResponse) end(lines []byte) {
-	for _, block := range h.blocks {
-		h.next.write(block)
+	var last []byte // goes out together with the lines, so that a short response takes one write
+	for i, block := range h.blocks {
+		if i == len(h.blocks)-1 {
+			last = block
+		} else {
+			h.next.write(block)
+		}
 	}
-	h.next.end(lines)
+	h.next.end(append(last, lines...))
 }
 
 // close frees the memory.
