@@ -80,8 +80,12 @@ modules: $(RENDER)/node_modules/.package-lock.json $(JS)/node_modules/.package-l
 releases: ## build the earlier releases that tests compare with
 	@scripts/build-release.sh
 
-prepare: deps modules build releases ## fetch and build everything that "make test-all" needs
-	@scripts/test-prepare.sh
+# The downloads run beside the compiler, which is faster with less garbage collection.
+prepare: ## fetch and build everything that "make test-all" needs
+	@$(MAKE) --no-print-directory -j1 deps modules & downloads=$$!; \
+		GOGC=400 $(MAKE) --no-print-directory -j1 build releases; built=$$?; \
+		wait $$downloads && exit $$built
+	@GOGC=400 scripts/test-prepare.sh
 
 quick: build ## the format check, and the unit tests that your changes since BASE (the upstream branch) can reach
 	@$(gofmt)
