@@ -67,10 +67,11 @@ func (f Format) FindMissing(root string) map[string]error {
 // ForgetStop deletes the record of RecordStop.
 func (Format) ForgetStop(root string) error { return os.RemoveAll(filepath.Join(root, stoppedFile)) }
 
-// ranAfter reports whether a server has written its Raft state after a time.
+// ranAfter reports whether a server has written its Raft state after a time. Folders do not count, because a server
+// that has shut down may still be deleting the old blocks of a Raft log.
 func ranAfter(root string, t time.Time) (ran bool) {
 	_ = filepath.WalkDir(systemDir(root), func(_ string, entry fs.DirEntry, err error) error {
-		if err != nil {
+		if err != nil || entry.IsDir() {
 			return err
 		}
 		info, err := entry.Info()
