@@ -151,15 +151,14 @@ func (h *heldResponse) addBlock() {
 }
 
 func (h *heldResponse) end(lines []byte) {
-	var last []byte // goes out together with the lines, so that a short response takes one write
-	for i, block := range h.blocks {
-		if i == len(h.blocks)-1 {
-			last = block
-		} else {
-			h.next.write(block)
-		}
+	if len(h.blocks) == 1 { // a short response takes one write
+		h.next.end(append(h.blocks[0], lines...))
+		return
 	}
-	h.next.end(append(last, lines...))
+	for _, block := range h.blocks {
+		h.next.write(block)
+	}
+	h.next.end(lines)
 }
 
 // close frees the memory.
