@@ -70,7 +70,7 @@ func (p *Progress) String() string {
 	return phase.String()
 }
 
-// String gives all that the process has read, because the server tells nothing. It may read a block several times.
+// String counts all bytes that the process has read, because the server reports no progress. A block may count twice.
 func (p *openingPhase) String() string {
 	text := fmt.Sprintf("%s, with %d MiB read so far", p.name, (bytesRead()-p.from)>>20)
 	if p.size > 0 {

@@ -14,8 +14,8 @@ type replay struct {
 	phase   *openingPhase     // nil unless a replay is under way
 }
 
-// update reports whether a group may still be replaying. A phase begins only at the second look, because a busy
-// stream is always a little behind.
+// update reports whether a group may still be replaying. It reports progress only if a group is still behind at the
+// second call, because a busy stream is always a little behind.
 func (r *replay) update(groups map[string]server.RaftzGroup) (replaying bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()

@@ -110,7 +110,7 @@ func (e *Eraser) Run(ctx context.Context, replica *engine.Engine) {
 
 // checkUnfinished looks for erasures whose node has crashed, or has lost the store, before it had finished them.
 func (e *Eraser) checkUnfinished(ctx context.Context, u *maintenance.Unfinished) {
-	ctx, cancel := context.WithTimeout(ctx, checkEvery) // a long log takes several calls, and does not delay a wipe
+	ctx, cancel := context.WithTimeout(ctx, checkEvery) // the next wipe must not wait for a long log; the next call reads on
 	defer cancel()
 	if b := e.Inbox(ctx, e.Shard); b != nil && u.Update(ctx, b.Maintenance) == nil {
 		e.setUnfinished(u.Oldest())
