@@ -10,7 +10,6 @@ import (
 	"os"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/urfave/cli/v2"
 
@@ -89,16 +88,14 @@ func configSetCommand(e *app.Env) *cli.Command {
   pushctl config set certificates fullchain.pem privkey.pem \
       --plan 1,25%,all --guard 'tls.rejected.10s < 1/s'
 
-A guard is a health condition that you give with --guard. It is checked until the waiting time (--soak) of the last step ends. If the condition becomes false, the change is rolled back on all nodes. If you use --guard without --plan, all nodes are changed in one step. A guard can use the metrics listed in "pushctl knob set --help". It can also use "tls.rejected.10s", "auth.rejected.10s" and "webhooks.failing".`,
-		Flags: append([]cli.Flag{
+A guard is a health condition that you give with --guard. It is checked until the waiting time (--soak) of the last step ends. If the condition becomes false, the change is rolled back on all nodes. If you use --guard without --plan, all nodes are changed in one step. Add --intended if the change is meant to lock clients out, as when you replace a leaked secret. A guard can use the metrics listed in "pushctl knob set --help". It can also use "tls.rejected.10s", "auth.rejected.10s" and "webhooks.failing".`,
+		Flags: slices.Concat([]cli.Flag{
 			onFlag(),
 			&cli.BoolFlag{Name: "merge", Usage: "for the item \"settings\": keep the fleet's values of the keys that FILE does not have"},
-			&cli.StringFlag{Name: "guard", Usage: "roll back if `EXPR` becomes false on a node"},
-			&cli.GenericFlag{Name: "plan", Usage: "roll out the change in `STEPS`, each a number or percentage of nodes, such as \"1,5%,25%,all\"", Value: &app.Choice{Of: []string{"1,5%,25%,all", "1,all"}, Free: true}},
-			&cli.DurationFlag{Name: "soak", Usage: "wait `TIME` after each step of the plan (default: 1m)", Value: time.Minute},
+		}, rolloutFlags(), []cli.Flag{
 			&cli.BoolFlag{Name: "now", Usage: "make an emergency change without asking the nodes to check it, even if the item is frozen or being rolled out; requires --all and --why"},
 			&cli.BoolFlag{Name: "all", Usage: "with --now: change all nodes at once"},
-		}, changeFlags()...),
+		}, changeFlags()),
 		Action: e.OnFleet(2, -1, keeperapi.RoleAdmin, awaitingSettings(configSet)),
 	}
 }
@@ -144,8 +141,7 @@ func configSet(f *app.Fleet, c *cli.Context) error {
 		changes = append(changes, keeperapi.Assign{Knob: item.Knob(), Scope: scope, Value: info.ID})
 	}
 	if plan != "" {
-		return startRollout(f, c.Context, keeperapi.RolloutStart{Changes: changes, Steps: planSteps(plan), SoakMS: c.Duration("soak").Milliseconds(),
-			Guard: guard, IfRev: revision}, ask, c.Bool("no-wait"))
+		return startRollout(f, c.Context, rolloutOf(c, plan, changes, revision), ask, c.Bool("no-wait"))
 	}
 	a, err := commitTxn(c.Context, f, keeperapi.Txn{Changes: changes, IfRev: revision, NowAll: c.Bool("now")}, ask)
 	if err == nil && item.Name == configitem.Settings && dropsKeys(a.Changes) {

@@ -36,17 +36,14 @@ func knobSetCommand(e *app.Env) *cli.Command {
 With the --plan above, one node gets the value first, then 5 % of the nodes, and so on. After each step, the rollout waits for the time given with --soak. The change is rolled back on all nodes if a critical incident begins among the users of a changed node, which can take 30 s to show, or if the --guard condition becomes false. In an emergency, use "--now --all" to change a setting even if it is frozen or is being rolled out.
 
 A guard is a health condition that each node checks against its own metrics. The metric "unserved" is the percentage of the node's users who lose messages, get them over 1 s late, lack a subscription, or were refused or cut off in the last 30 s. "untimely.10s" is the percentage of owed messages that were lost or late, and "lost.10s" that of the lost ones. A guard can also use conns, queued, queued.bytes, oldest, wait.p50, wait.p99, wait.p999, loops.silent, memory.bytes, memory.heap_bytes, gc, sched.p99, cpu.10s. It can also use accepts, published, delivered, received, drops, closed and queued with a time window. The window is a suffix of 1s, 10s or 100s, as in "drops.10s". The percentage of failed requests is tls.failing, connect.failing, subscribe.failing, command.failing, publish.failing or webhook.failing, also with a window. The percentages and drops ignore a single failing client, and drops omit the messages for connections that have closed. With --plan, the guard ends with the rollout.`,
-		Flags: append([]cli.Flag{
+		Flags: slices.Concat([]cli.Flag{
 			onFlag(),
 			&cli.GenericFlag{Name: "for", Usage: "revert after `TIME`, even if all keepers are down", Value: &app.Span{}},
-			&cli.StringFlag{Name: "guard", Usage: "make each node revert the change if the condition `EXPR` becomes false"},
-			&cli.GenericFlag{Name: "plan", Usage: "roll out the change in `STEPS`, each a number or percentage of nodes, such as \"1,5%,25%,all\"", Value: &app.Choice{Of: []string{"1,5%,25%,all", "1,all"}, Free: true}},
-			&cli.DurationFlag{Name: "soak", Usage: "wait `TIME` after each step of the plan (default: 1m)", Value: time.Minute},
-			&cli.BoolFlag{Name: "intended", Usage: "with --plan: continue although the change causes a critical incident"},
+		}, rolloutFlags(), []cli.Flag{
 			&cli.BoolFlag{Name: "now", Usage: "make an emergency change, even if a setting is frozen or being rolled out; requires --all and --why"},
 			&cli.BoolFlag{Name: "all", Usage: "with --now: change all nodes at once"},
 			localFlag(),
-		}, changeFlags()...),
+		}, changeFlags()),
 		BashComplete: app.Completes(typedSettings),
 		Action:       fleetOrLocal(e, 1, -1, keeperapi.RoleOperate, fleetKnobSet, localKnobSet),
 	}
@@ -159,8 +156,9 @@ func fleetKnobSet(f *app.Fleet, c *cli.Context) error {
 	}
 	last, guard := c.Generic("for").(*app.Span).D, strings.TrimSpace(c.String("guard"))
 	if plan := c.String("plan"); plan != "" {
-		return startRollout(f, c.Context, keeperapi.RolloutStart{Changes: as, Steps: planSteps(plan), SoakMS: c.Duration("soak").Milliseconds(),
-			Guard: guard, ForMS: last.Milliseconds(), IfRev: ifRev(c), Intended: c.Bool("intended")}, ask, c.Bool("no-wait"))
+		start := rolloutOf(c, plan, as, ifRev(c))
+		start.ForMS = last.Milliseconds()
+		return startRollout(f, c.Context, start, ask, c.Bool("no-wait"))
 	}
 	t := keeperapi.Txn{Changes: as, ForMS: last.Milliseconds(), Guard: guard, IfRev: ifRev(c), NowAll: c.Bool("now")}
 	a, err := commitTxn(c.Context, f, t, ask)
