@@ -16,10 +16,14 @@ const (
 	V030          = "4e5daec9" // release 0.3.0
 	V040          = "7759d291" // release 0.4.0
 	V050          = "7085f0d5" // release 0.5.0
+	V060          = "674eebc7" // release 0.6.0
 )
 
+// Latest is the last release.
+const Latest = V060
+
 // All returns the commits of the releases, oldest first.
-func All() []string { return []string{V010, V020, V030, V040, V050} }
+func All() []string { return []string{V010, V020, V030, V040, V050, V060} }
 
 // Programs returns a folder with pushd, pushctl and keeper of a commit. Tests must not change the
 // folder. The test is skipped if the commit has not been built.

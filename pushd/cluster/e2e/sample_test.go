@@ -36,6 +36,10 @@ func sampleOf050() sample {
 	return sample{testrelease.V050, "IIGXB5BL2WY3YAPWBMU36DBWSP", "oc74kowukjc0241p-0-1798715250876008", time.Date(2027, 12, 31, 0, 0, 0, 0, time.UTC)}
 }
 
+func sampleOf060() sample {
+	return sample{testrelease.V060, "Q7KCTFHGNFOY6FJRQENQ4UB43Z", "lzsec5bflfc0241p-0-1798796769541334", time.Date(2028, 1, 1, 0, 0, 0, 0, time.UTC)}
+}
+
 func (s sample) file(name string) string {
 	return "../../../internal/compat/testdata/" + s.commit + "/" + name
 }
@@ -44,9 +48,13 @@ func TestHostOfRelease040Opens(t *testing.T) { openSample(t, sampleOf040()) }
 
 func TestHostOfRelease050Opens(t *testing.T) { openSample(t, sampleOf050()) }
 
+func TestHostOfRelease060Opens(t *testing.T) { openSample(t, sampleOf060()) }
+
 func TestBackupOfRelease040Restores(t *testing.T) { restoreSample(t, sampleOf040()) }
 
 func TestBackupOfRelease050Restores(t *testing.T) { restoreSample(t, sampleOf050()) }
+
+func TestBackupOfRelease060Restores(t *testing.T) { restoreSample(t, sampleOf060()) }
 
 // unpackSample puts the sample's files where its configuration expects them.
 func unpackSample(t *testing.T, s sample) {

@@ -27,6 +27,10 @@ func (n *node) install(program string) {
 }
 
 func TestUpgradeFromLastRelease(t *testing.T) {
+	rollFleet(t, testrelease.Latest, []int{0, 1, 0, 0, 2})
+}
+
+func TestUpgradeFromRelease050(t *testing.T) {
 	rollFleet(t, testrelease.V050, []int{0, 1, 0, 0, 2})
 }
 
