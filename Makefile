@@ -141,7 +141,7 @@ soak-memory: build ## three nodes with reconnects, rooms and stored messages for
 	BIN=$(CURDIR)/bin $(GO) test -timeout 0 -run '^$$' -bench Endurance -benchtime 1x -v ./pushd/cluster/e2e
 
 soak-health: build ## 10 minutes of bad clients, a port scanner and an upgrade; fails if pushctl status reports a problem
-	scripts/soak-health.py bin
+	scripts/bench/soak-health.py bin
 
 record-drills: ## record incidents on real nodes for the tests of internal/impact, and replay them; takes 4 minutes
 	$(GO) test -trimpath -count=1 -tags long ./internal/impact/drills
@@ -159,19 +159,19 @@ simulate: ## check delivery under random faults on a simulated network, with 1,0
 
 bench: build ## Go benchmarks, then 200,000 connections to one node
 	$(GO) test -run '^$$' -bench . -benchmem $(packages)
-	scripts/bench-conns.sh 200000
+	scripts/bench/conns.sh 200000
 
 bench-million: build ## a million connections to one node, with a heartbeat every PING_SECONDS (120)
-	PING_SECONDS=$(or $(PING_SECONDS),120) scripts/bench-conns.sh 1000000
+	PING_SECONDS=$(or $(PING_SECONDS),120) scripts/bench/conns.sh 1000000
 
 bench-peers: build ## compare pushd with mosquitto, nginx, nats-server and Bun; PEERS=--help lists the options
 	$(GO) test -trimpath -c -o bin/bench.test ./pushctl/bench
 	$(GO) build -trimpath -o bin/peers/nats-server github.com/nats-io/nats-server/v2
-	PATH="$(CURDIR)/bin/peers:$$PATH" scripts/bench-peers.py $(PEERS)
+	PATH="$(CURDIR)/bin/peers:$$PATH" scripts/bench/peers.py $(PEERS)
 
 bench-overload: build ## overload three nodes in control groups, as root; OVERLOAD=--help lists the options
 	$(GO) build -trimpath -o bin/peers/nats-server github.com/nats-io/nats-server/v2
-	scripts/bench-overload.py $(OVERLOAD)
+	scripts/bench/overload.py $(OVERLOAD)
 
 test-kernels: ## test every probe on Debian's kernels in an emulator; about a minute each
 	@scripts/test-kernels.sh $(KERNELS)
@@ -183,22 +183,22 @@ fuzz: ## every fuzz target for FUZZTIME (60s)
 	scripts/fuzz.sh $(FUZZTIME)
 
 bench-keeper: build ## three keepers with up to 4,000 nodes, compared with etcd if it is installed
-	scripts/bench-keeper.sh
+	scripts/bench/keeper.sh
 
 soak: build ## steady load for SOAK (30m); fails when a message is lost
-	scripts/soak.sh $(SOAK)
+	scripts/bench/soak.sh $(SOAK)
 
 package: ## dist/pushfleet_VERSION_ARCH.deb; ARCH=arm64 to cross-compile
-	@scripts/package.sh
+	@scripts/release/package.sh
 
 release: ## dist/release: archives, .deb, .rpm, images and checksums for amd64 and arm64
-	@scripts/release.sh
+	@scripts/release/release.sh
 
 image: ## dist/pushfleet_VERSION_ARCH.oci.tar, a container image
-	@scripts/image.sh
+	@scripts/release/image.sh
 
 chart: ## dist/pushfleet-VERSION.chart.tgz, the Helm chart
-	@scripts/chart.sh
+	@scripts/release/chart.sh
 
 install: build ## install into PREFIX (/usr/local), with shell completions
 	install -D -m 755 bin/pushd $(DESTDIR)$(PREFIX)/bin/pushd

@@ -2,7 +2,7 @@
 # Installs what the tests need of the machine and says what it does. Quick when
 # everything is there. If something cannot be installed, the tests that need it
 # skip with a reason; with CI set, this script fails instead.
-# With the argument "cluster" it adds what scripts/bench-kubernetes.sh needs.
+# With the argument "cluster" it adds what scripts/bench/kubernetes.sh needs.
 set -u
 cd "$(dirname "$0")/.."
 

@@ -65,7 +65,7 @@ released_package() {
 
 # old.deb and new.deb differ from pushfleet.deb only in the version, and are not compressed, so they install faster.
 current_packages() {
-	built=${DEB:-$(VERSION=0.1.0 DIST=$work PROGRAMS=$out/bin scripts/package.sh)}
+	built=${DEB:-$(VERSION=0.1.0 DIST=$work PROGRAMS=$out/bin scripts/release/package.sh)}
 	cp "$built" "$out/pushfleet.deb"
 	dpkg-deb -R "$built" "$work/tree"
 	dpkg-deb --root-owner-group -Znone -b "$work/tree" "$out/old.deb" >/dev/null
@@ -75,9 +75,9 @@ current_packages() {
 
 # The second image is linked and packed in a different environment, and must be identical.
 current_images() {
-	built=$(VERSION=0.1.0 DIST=$work PROGRAMS=$out/bin scripts/image.sh)
+	built=$(VERSION=0.1.0 DIST=$work PROGRAMS=$out/bin scripts/release/image.sh)
 	mv "$built" "$out/image.tar"
-	built=$(umask 077 && TZ=Asia/Tokyo VERSION=0.1.0 DIST=$work PROGRAMS=$out/bin-again scripts/image.sh)
+	built=$(umask 077 && TZ=Asia/Tokyo VERSION=0.1.0 DIST=$work PROGRAMS=$out/bin-again scripts/release/image.sh)
 	mv "$built" "$out/image-again.tar"
 }
 

@@ -4,7 +4,7 @@
 # before the administrator starts it, so that the package may also be installed
 # where only pushctl or only a keeper is wanted.
 #
-# Built by scripts/package.sh, which sets the variables and fills STAGE.
+# Built by scripts/release/package.sh, which sets the variables and fills STAGE.
 name: pushfleet
 arch: ${ARCH}
 platform: linux

@@ -106,14 +106,14 @@ func exited(pid int) bool {
 // floorSeconds is how long TestUpgradeMany measures the delay without an upgrade.
 const floorSeconds = 10
 
-// TestUpgradeMany is what scripts/bench-upgrade.sh runs: it tells how long clients of a
+// TestUpgradeMany is what scripts/bench/upgrade.sh runs: it tells how long clients of a
 // large node wait while it goes to and fro between two builds, and what the node holds
 // then. That may not grow.
 func TestUpgradeMany(t *testing.T) {
 	number := func(name string) int { n, _ := strconv.Atoi(os.Getenv(name)); return n }
 	conns, rate, times := number("UPGRADE_CONNS"), number("UPGRADE_RATE"), number("UPGRADE_TIMES")
 	if conns == 0 || rate == 0 || times == 0 {
-		t.Skip("takes minutes: scripts/bench-upgrade.sh")
+		t.Skip("takes minutes: scripts/bench/upgrade.sh")
 	}
 	every, _ := time.ParseDuration(os.Getenv("UPGRADE_EVERY"))
 	tick := time.NewTicker(max(every, time.Millisecond))

@@ -24,10 +24,10 @@ const stepMax = 5 * time.Minute
 type release struct{ *testing.B }
 
 // BenchmarkCluster installs the chart on a real API server and kubelet, and changes the fleet
-// under traffic. scripts/bench-kubernetes.sh runs it.
+// under traffic. scripts/bench/kubernetes.sh runs it.
 func BenchmarkCluster(b *testing.B) {
 	if os.Getenv(clusterEnv) == "" {
-		b.Skip("there is no cluster: run scripts/bench-kubernetes.sh")
+		b.Skip("there is no cluster: run scripts/bench/kubernetes.sh")
 	}
 	r := release{b}
 	r.sh(`ctr -n k8s.io images import "$E2E_IMAGE"

@@ -21,7 +21,7 @@ import (
 const builtEnv = "KUBERNETES_BUILT"
 
 const buildScript = `
-VERSION=1.2.3~dev+4 DIST="$1" ../../../scripts/chart.sh
+VERSION=1.2.3~dev+4 DIST="$1" ../../../scripts/release/chart.sh
 mv "$1"/*.tgz "$1/chart.tgz"
 cd testdata/check && go build -trimpath -o "$1/check" .
 `

@@ -1,4 +1,4 @@
-// Command baseline uses JetStream as pushd does, for comparison in scripts/bench-fleet.sh. Each process embeds a
+// Command baseline uses JetStream as pushd does, for comparison in scripts/bench/fleet.sh. Each process embeds a
 // server and reads the whole stream. It also takes lines of the form "SUBJECT DATA", publishes them, and responds with
 // a line "stored" or "error" for each.
 //

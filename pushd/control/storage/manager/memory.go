@@ -8,7 +8,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/units"
 )
 
-// The size of a store's indexes in memory, from heap profiles of scripts/bench-returning.py.
+// The size of a store's indexes in memory, from heap profiles of scripts/bench/returning.py.
 const (
 	heapPerMessage  = 8  // the index of the read copy
 	heapPerReceiver = 70 // the NATS server's index of subjects

@@ -5,18 +5,18 @@
 # has arrived. The arms take turns in every round, in a network of their own. Prints a table
 # in Markdown. Needs python3.
 #
-#   scripts/bench-fleet.sh [ROUNDS]       5 if left out: about 4 minutes
-#   RATE=2000 WINDOW=6 scripts/bench-fleet.sh
-#   CROWD=1 scripts/bench-fleet.sh 3      instead: stored messages, backlogs and a broadcast; 8 minutes
+#   scripts/bench/fleet.sh [ROUNDS]       5 if left out: about 4 minutes
+#   RATE=2000 WINDOW=6 scripts/bench/fleet.sh
+#   CROWD=1 scripts/bench/fleet.sh 3      instead: stored messages, backlogs and a broadcast; 8 minutes
 set -eu
 if [ -z "${BENCH_ALONE:-}" ]; then
 	BENCH_ALONE=1 exec unshare -rn "$0" "$@"
 fi
 ip link set lo up
 rounds=${1:-5}
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 name=bench-fleet
-. scripts/bench-lib.sh
+. scripts/bench/lib.sh
 
 # node N FLAG...: one of the fleet, with ports that end in N.
 node() {
@@ -65,11 +65,11 @@ if [ -n "${CROWD:-}" ]; then
 		shaped="$shaped $!"
 	done
 	pids="$pids $shaped"
-	prlimit --nofile=12000: python3 -B scripts/bench_crowd.py "$rounds" "$ours" "$nats" "$shaped" "$peers"
+	prlimit --nofile=12000: python3 -B scripts/bench/bench_crowd.py "$rounds" "$ours" "$nats" "$shaped" "$peers"
 	exit
 fi
 
-PYTHONPATH=scripts python3 -B - "$rounds" "${WINDOW:-2}" "${RATE:-1000}" "$ours" "$nats" "$peers" <<'END'
+PYTHONPATH=scripts/bench python3 -B - "$rounds" "${WINDOW:-2}" "${RATE:-1000}" "$ours" "$nats" "$peers" <<'END'
 import json, sys, bench_lib
 from bench_lib import *
 

@@ -1,5 +1,5 @@
 #!/bin/sh
-# bench-upgrade.sh N: a node with N connections, half of them with TLS and resumable, and
+# scripts/bench/upgrade.sh N: a node with N connections, half of them with TLS and resumable, and
 # RATE messages per second (5000) goes on with another build TIMES times (10), to and
 # fro, one each EVERY (at once), and tells how long clients waited. It fails when one is
 # closed, a message is lost, doubled or out of order, or the node grows. TLS=off leaves
@@ -7,10 +7,10 @@
 # their garbage only between upgrades, which leaves the delay that the node causes.
 # For an hour, and for as many as there is room for:
 #
-#   RATE=200 TIMES=60 EVERY=1m scripts/bench-upgrade.sh 2000
-#   RATE=100 TIMES=1 TLS=off scripts/bench-upgrade.sh 900000
+#   RATE=200 TIMES=60 EVERY=1m scripts/bench/upgrade.sh 2000
+#   RATE=100 TIMES=1 TLS=off scripts/bench/upgrade.sh 900000
 set -eu
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 UPGRADE_CONNS=${1:-100000}
 UPGRADE_RATE=${RATE:-5000}
 UPGRADE_TIMES=${TIMES:-10}
@@ -18,7 +18,7 @@ UPGRADE_EVERY=${EVERY:-}
 UPGRADE_TLS=${TLS:-}
 UPGRADE_GC=${GC:-}
 
-# As in bench-conns.sh: a table of descriptors per loop where one does not do. So many
+# As in scripts/bench/conns.sh: a table of descriptors per loop where one does not do. So many
 # heartbeats of idle connections would take both cores of a small machine.
 room=$(($(ulimit -n) - 600))
 UPGRADE_FLAGS="--loops $(nproc)"

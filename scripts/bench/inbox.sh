@@ -1,9 +1,9 @@
 #!/bin/sh
-# bench-inbox.sh [N]: what N (200,000) stored messages cost by the inbox of a node, beside
+# scripts/bench/inbox.sh [N]: what N (200,000) stored messages cost by the inbox of a node, beside
 # JetStream used directly, in turn three times; the memory per user; and the cost of a
 # reconnect storm, a survey and ack_timeout in stores of different sizes, up to 1.5 GB.
 set -eu
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 n=${1:-200000}
 test=$(mktemp -d)
 trap 'rm -rf "$test"' EXIT

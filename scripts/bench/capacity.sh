@@ -5,11 +5,11 @@
 # Fails if a limit is misnamed, or if the prediction is more than 20 % off.
 # Needs root (for control groups), curl and jq, and takes about 4 minutes for each limit.
 #
-#   scripts/bench-capacity.sh [cpu_quota] [lock] [memory]
+#   scripts/bench/capacity.sh [cpu_quota] [lock] [memory]
 #
 # OUT=DIR keeps the reports. BIN=DIR uses programs that were built with -tags plant.
 set -eu
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 step=${STEP:-10s} goal=0.25 # p99, in seconds
 dir=$(mktemp -d)
 bin=${BIN:-$dir} out=${OUT:-$dir}

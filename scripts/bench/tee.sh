@@ -8,16 +8,16 @@
 # what it likes here: its own budget would make the sample smaller. Prints a
 # table in Markdown. Needs curl.
 #
-#   scripts/bench-tee.sh [ROUNDS]       3 if left out: about 5 minutes
-#   JOBS=10000/s scripts/bench-tee.sh 30
+#   scripts/bench/tee.sh [ROUNDS]       3 if left out: about 5 minutes
+#   JOBS=10000/s scripts/bench/tee.sh 30
 set -eu
 rounds=${1:-3}
 window=${WINDOW:-7} # seconds of each measurement
 conns=${CONNS:-5000}
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 name=bench-tee idle=off jobs=${JOBS:-1000/s 10000/s}
-. scripts/bench-lib.sh
+. scripts/bench/lib.sh
 serve --knob tap.cpu_percent_max=100 --knob tap.stall_timeout=5m --knob recorder.trigger_sched=0s --knob recorder.trigger_wait=0s
 
 # mirror NAME: begins the tee of an arm and waits until it has what was open.

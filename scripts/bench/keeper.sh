@@ -1,10 +1,10 @@
 #!/bin/sh
-# bench-keeper.sh: three keepers on loopback with 1, 100, 1000 and 4000 nodes;
+# scripts/bench/keeper.sh: three keepers on loopback with 1, 100, 1000 and 4000 nodes;
 # with etcd-server installed, three members of etcd take turns. Then what a
 # leader that is killed, and one that is stopped, cost (ROUNDS, 10 each).
 # WATCHERS and SETS change the crowds.
 set -eu
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 watchers=${WATCHERS:-1,100,1000,4000}
 sets=${SETS:-100}
 rounds=${ROUNDS:-10}

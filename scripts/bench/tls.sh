@@ -6,17 +6,17 @@
 # libnginx-mod-nchan nats-server). All take a turn in every round, begun at another
 # one each time, in a network of their own. Prints a table in Markdown. Needs python3.
 #
-#   scripts/bench-tls.sh [ROUNDS]       5 if left out: about three minutes
-#   CONNS=1000 RATE=100 WINDOW=6 scripts/bench-tls.sh
+#   scripts/bench/tls.sh [ROUNDS]       5 if left out: about three minutes
+#   CONNS=1000 RATE=100 WINDOW=6 scripts/bench/tls.sh
 set -eu
 if [ -z "${BENCH_ALONE:-}" ]; then
 	BENCH_ALONE=1 exec unshare -rn "$0" "$@"
 fi
 ip link set lo up
 rounds=${1:-5}
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 name=bench-tls
-. scripts/bench-lib.sh
+. scripts/bench/lib.sh
 export OPENSSL_CONF=/dev/null # a machine's own may begin with a curve that costs five times as much
 openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=push.test \
 	-keyout "$dir/key.pem" -out "$dir/cert.pem" 2>/dev/null
@@ -73,7 +73,7 @@ if command -v nats-server >/dev/null; then
 fi
 sleep 2
 
-PYTHONPATH=scripts python3 -B - "$rounds" "${WINDOW:-3}" "${RATE:-1000}" "${CONNS:-2000}" $arms <<'END'
+PYTHONPATH=scripts/bench python3 -B - "$rounds" "${WINDOW:-3}" "${RATE:-1000}" "${CONNS:-2000}" $arms <<'END'
 import re, sys
 from bench_lib import *
 

@@ -9,8 +9,8 @@ import argparse, json, os, sys, tempfile
 from pathlib import Path
 
 sys.dont_write_bytecode = True
-root = Path(__file__).resolve().parent.parent
-sys.path.insert(0, str(root / "scripts/peers"))
+root = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(root / "scripts/bench/peers"))
 import report, rows, servers
 from bench_lib import turns
 from prepare import credentials, isolate, write

@@ -1,12 +1,12 @@
 #!/bin/sh
-# bench-conns.sh N: one node with N WebSockets from this machine, which then get
+# scripts/bench/conns.sh N: one node with N WebSockets from this machine, which then get
 # 1000 messages per second for FOR (30s). Beyond the descriptor limit the node
 # gives each loop a file table of its own. Reports go to bin/. PING_SECONDS changes the heartbeat interval.
 #
 # With TLS=on they are wss://. A storm, as after a restart, with 200 clients beside it
 # who are connected already and get 500 messages a second:
 #
-#   TLS=on RAMP=max BESIDE=200 FOR=5s scripts/bench-conns.sh 20000
+#   TLS=on RAMP=max BESIDE=200 FOR=5s scripts/bench/conns.sh 20000
 set -eu
 # The run gets a network namespace with a hash table for all its sockets (Linux 6.1 or later). With the machine's table,
 # which has a bucket for every 100 KB of memory, finding the socket of a packet takes a quarter of a heartbeat's time.
@@ -14,7 +14,7 @@ if [ -z "${BENCH_ALONE:-}" ]; then
 	BENCH_ALONE=1 exec unshare -rn sh -c 'echo 4194304 >/proc/sys/net/ipv4/tcp_child_ehash_entries; exec unshare -n "$@"' sh "$0" "$@"
 fi
 ip link set lo up
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 conns=${1:-200000}
 for=${FOR:-30s}
 

@@ -3,9 +3,9 @@
 Each user has five messages of 256 B, which are spread over the whole store. Each node has a control group with
 a memory limit, and all run in a network namespace of their own, so this needs root. Prints a table in Markdown.
 
-  scripts/bench-returning.py                                      about 10 minutes, and 4 GB of disk
-  scripts/bench-returning.py --stored 500000 --replicas 3 --pushd /tmp/old/pushd
-  scripts/bench-returning.py --centrifugo --memory 8192           needs centrifugo and redis-server, which do not crash
+  scripts/bench/returning.py                                      about 10 minutes, and 4 GB of disk
+  scripts/bench/returning.py --stored 500000 --replicas 3 --pushd /tmp/old/pushd
+  scripts/bench/returning.py --centrifugo --memory 8192           needs centrifugo and redis-server, which do not crash
 """
 import argparse, asyncio, http.client, json, os, random, subprocess, sys, tempfile, time
 from contextlib import ExitStack
@@ -13,8 +13,8 @@ from pathlib import Path
 from typing import Any, Callable, Sequence
 
 sys.dont_write_bytecode = True
-root = Path(__file__).resolve().parent.parent
-sys.path.insert(0, str(root / "scripts/peers"))
+root = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(root / "scripts/bench/peers"))
 from confine import Group
 from prepare import isolate
 

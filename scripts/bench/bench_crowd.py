@@ -1,4 +1,4 @@
-"""The part of bench-fleet.sh with very many clients. Arguments: rounds, and the processes of each kind of server."""
+"""The part of scripts/bench/fleet.sh with very many clients. Arguments: rounds, and the processes of each kind of server."""
 import multiprocessing, sys
 from bench_lib import *
 

@@ -2,12 +2,12 @@
 # Measures the routing lock of three nodes at full rate, with pushctl's own probes. One node has the publisher, one
 # has the clients, and the third is only an owner. Prints a table in Markdown. Needs root and jq.
 #
-#   scripts/bench-lock.sh [ROUNDS]       3 if left out: about a minute
+#   scripts/bench/lock.sh [ROUNDS]       3 if left out: about a minute
 set -eu
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 name=bench-lock
 rounds=${1:-3}
-. scripts/bench-lib.sh
+. scripts/bench/lib.sh
 nodes="publisher clients owner"
 
 # start NAME PORT FLAG...: starts a node on three consecutive ports.

@@ -2,7 +2,7 @@
 # Prints the copyright file of the package: ours, and the licence of every
 # module that is linked into the programs.
 set -eu
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 cat <<'HEAD'
 Format: https://www.debian.org/doc/packaging-manuals/copyright-format/1.0/
 Upstream-Name: pushfleet

@@ -3,8 +3,8 @@
 # alerts, and prints its path. The chart uses the image of the same VERSION.
 # DIST and VERSION are as for package.sh.
 set -eu
-cd "$(dirname "$0")/.."
-. scripts/release-lib.sh
+cd "$(dirname "$0")/../.."
+. scripts/release/lib.sh
 
 chart=$STAGE/pushfleet
 cp -r examples/kubernetes/chart "$chart"

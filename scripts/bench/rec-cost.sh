@@ -4,10 +4,10 @@
 # A node that does not record runs beside the one that does; the difference of
 # the two is the recorder's.
 #
-#   scripts/rec-cost.sh [SECONDS]          300 if left out; installs sysstat
+#   scripts/bench/rec-cost.sh [SECONDS]          300 if left out; installs sysstat
 set -eu
 seconds=${1:-300}
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 
 sadc=
 for f in /usr/lib/sysstat/sadc /usr/lib64/sa/sadc; do [ -x "$f" ] && sadc=$f; done

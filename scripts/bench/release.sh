@@ -3,17 +3,17 @@
 # node and in a fleet of three. The builds take turns in every round, in a network of their own.
 # Prints a table in Markdown. Needs python3.
 #
-#   scripts/bench-release.sh OLD_PUSHD [ROUNDS]     9 rounds if left out: about 4 minutes
-#   ROWS='lone' RATE=4000 WINDOW=2 scripts/bench-release.sh OLD_PUSHD
+#   scripts/bench/release.sh OLD_PUSHD [ROUNDS]     9 rounds if left out: about 4 minutes
+#   ROWS='lone' RATE=4000 WINDOW=2 scripts/bench/release.sh OLD_PUSHD
 set -eu
 if [ -z "${BENCH_ALONE:-}" ]; then
 	BENCH_ALONE=1 exec unshare -rn "$0" "$@"
 fi
 ip link set lo up
 old=$(realpath "${1:?pass the path of the earlier release pushd binary}")
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 name=bench-release
-. scripts/bench-lib.sh
+. scripts/bench/lib.sh
 
 # node PROGRAM N FLAG...: a node whose ports end in N. Both fleets have the same node names, and so the same owners.
 node() {
@@ -33,7 +33,7 @@ for pushd in "$old" "$dir/pushd"; do
 	build=2
 done
 
-PYTHONPATH=scripts python3 -B - "${2:-9}" "${WINDOW:-1}" "${RATE:-1000}" "${ROWS:-}" $pids <<'END'
+PYTHONPATH=scripts/bench python3 -B - "${2:-9}" "${WINDOW:-1}" "${RATE:-1000}" "${ROWS:-}" $pids <<'END'
 import json, sys, urllib.request
 from bench_lib import *
 

@@ -6,15 +6,15 @@
 # "none, again" shows how far those are apart by themselves. Prints a table in
 # Markdown. Needs root.
 #
-#   scripts/bench-probes.sh [ROUNDS]       5 if left out: about 6 minutes
+#   scripts/bench/probes.sh [ROUNDS]       5 if left out: about 6 minutes
 set -eu
 rounds=${1:-5}
 window=${WINDOW:-3} # seconds of each measurement
 conns=${CONNS:-2000}
-cd "$(dirname "$0")/.."
-[ "$(id -u)" = 0 ] || { echo "bench-probes: probes need root: sudo scripts/bench-probes.sh" >&2; exit 1; }
+cd "$(dirname "$0")/../.."
+[ "$(id -u)" = 0 ] || { echo "bench-probes: probes need root: sudo scripts/bench/probes.sh" >&2; exit 1; }
 name=bench-probes idle=none jobs="1000/s max"
-. scripts/bench-lib.sh
+. scripts/bench/lib.sh
 serve
 
 # figure NAME FILE: the first number of that name in a report.

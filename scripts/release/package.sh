@@ -4,8 +4,8 @@
 # others. ARCH is amd64 or arm64; the default is this machine's.
 # With --all, it also builds an .rpm and a .tar.gz.
 set -eu
-cd "$(dirname "$0")/.."
-. scripts/release-lib.sh
+cd "$(dirname "$0")/../.."
+. scripts/release/lib.sh
 nfpm=github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.45.2 # later ones do not build
 : "${MAINTAINER:=pushfleet maintainers <pushfleet@packages.invalid>}"
 : "${HOMEPAGE:=https://pushfleet.invalid/}"
@@ -39,7 +39,7 @@ cat docs/protocol.md docs/protocol/*.md | zip protocol.md
 	printf 'pushfleet (%s) stable; urgency=medium\n\n  * See NEWS.md.gz in this directory for the changes.\n\n -- %s  %s\n' \
 		"$VERSION" "$MAINTAINER" "$(LC_ALL=C date -Rud "@$SOURCE_DATE_EPOCH")"
 } | zip changelog
-GOARCH=$ARCH GO=$GO scripts/copyright.sh >"$STAGE/copyright"
+GOARCH=$ARCH GO=$GO scripts/release/copyright.sh >"$STAGE/copyright"
 
 # The manual keeps the layout of the source tree, so that its links to other pages work.
 # The alerts and dashboards are not below /usr/share/doc, which small systems leave out.

@@ -4,8 +4,8 @@
 # which podman, skopeo and containerd load. DIST, VERSION and ARCH are as for
 # package.sh. The CA certificates are this machine's, or those in the file CA.
 set -eu
-cd "$(dirname "$0")/.."
-. scripts/release-lib.sh
+cd "$(dirname "$0")/../.."
+. scripts/release/lib.sh
 : "${CA:=/etc/ssl/certs/ca-certificates.crt}"
 build_programs
 created=$(date -ud "@$SOURCE_DATE_EPOCH" +%Y-%m-%dT%H:%M:%SZ)
@@ -23,7 +23,7 @@ mv "$STAGE/bin" "$root/usr/bin"
 ln -s pushd "$root/usr/bin/pushfleetd"
 cp "$CA" "$root/etc/ssl/certs/ca-certificates.crt"
 cp LICENSE "$root/usr/share/common-licenses/Apache-2.0"
-GOARCH=$ARCH GO=$GO scripts/copyright.sh >"$root/usr/share/doc/pushfleet/copyright"
+GOARCH=$ARCH GO=$GO scripts/release/copyright.sh >"$root/usr/share/doc/pushfleet/copyright"
 printf 'root:x:0:0::/:/sbin/nologin\npushfleet:x:%s:%s::%s:/sbin/nologin\n' $user $user $state >"$root/etc/passwd"
 printf 'root:x:0:\npushfleet:x:%s:\n' $user >"$root/etc/group"
 
@@ -53,7 +53,7 @@ cat >"$STAGE/config" <<JSON
 "ExposedPorts":{"7400/tcp":{},"7404/tcp":{}},"Volumes":{"$state":{}},
 "Labels":{"org.opencontainers.image.title":"pushfleet","org.opencontainers.image.version":"$VERSION",
 "org.opencontainers.image.revision":"$(git rev-parse HEAD)","org.opencontainers.image.licenses":"Apache-2.0"}},
-"rootfs":{"type":"layers","diff_ids":["sha256:$diff"]},"history":[{"created":"$created","created_by":"scripts/image.sh"}]}
+"rootfs":{"type":"layers","diff_ids":["sha256:$diff"]},"history":[{"created":"$created","created_by":"scripts/release/image.sh"}]}
 JSON
 config=$(blob config.v1+json "$STAGE/config")
 printf '{"schemaVersion":2,"mediaType":"application/vnd.oci.image.manifest.v1+json","config":{%s},"layers":[{%s}]}' \

@@ -3,18 +3,18 @@
 # time until it is ready, memory and processor. The two take turns, in a network of
 # their own. Prints a table in Markdown. Needs python3.
 #
-#   scripts/bench-idle.sh OTHER/pushd [ROUNDS]       5 if left out: about 2 minutes
+#   scripts/bench/idle.sh OTHER/pushd [ROUNDS]       5 if left out: about 2 minutes
 set -eu
 if [ -z "${BENCH_ALONE:-}" ]; then
 	BENCH_ALONE=1 exec unshare -rn "$0" "$@"
 fi
 ip link set lo up
 other=$(realpath "${1:?pass the path of the pushd binary to compare with}")
-cd "$(dirname "$0")/.."
+cd "$(dirname "$0")/../.."
 name=bench-idle
-. scripts/bench-lib.sh
+. scripts/bench/lib.sh
 
-PYTHONPATH=scripts python3 -B - "$dir" "$other" "${2:-5}" <<'END'
+PYTHONPATH=scripts/bench python3 -B - "$dir" "$other" "${2:-5}" <<'END'
 import re, subprocess, tempfile
 from bench_lib import *
 
