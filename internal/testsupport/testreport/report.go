@@ -70,14 +70,13 @@ func (r *report) undecided(w io.Writer) {
 // summary lists skips and failures. If strict, a skip that is not allowed is a failure.
 func (r *report) summary(w io.Writer, strict bool) error {
 	skipped, failed := r.keys("skip"), r.keys("fail")
+	r.printSkips(w, skipped)
 	unlisted := 0
 	for _, key := range skipped {
-		mark := "skipped"
 		if strict && !r.allows(key) {
-			mark = "SKIPPED, and not allowed in CI"
+			fmt.Fprintf(w, "SKIPPED, and not allowed in CI: %s\n\t%s\n", key, r.results[key].Reason)
 			unlisted++
 		}
-		fmt.Fprintf(w, "%s: %s\n\t%s\n", mark, key, r.results[key].Reason)
 	}
 	for _, key := range failed {
 		fmt.Fprintf(w, "FAILED: %s\n%s", key, r.results[key].Reason)
@@ -93,4 +92,21 @@ func (r *report) summary(w io.Writer, strict bool) error {
 		return errors.New("tests were skipped: give the machine what they need, or list them with a reason in .ci/skips")
 	}
 	return nil
+}
+
+// printSkips prints one line for each reason, with the first test as an example.
+func (r *report) printSkips(w io.Writer, skipped []string) {
+	byReason := map[string][]string{}
+	for _, key := range skipped {
+		reason := messageStart.ReplaceAllString(r.results[key].Reason, "")
+		byReason[reason] = append(byReason[reason], key)
+	}
+	for _, reason := range slices.Sorted(maps.Keys(byReason)) {
+		keys := byReason[reason]
+		examples := keys[0]
+		if len(keys) > 1 {
+			examples += ", ..."
+		}
+		fmt.Fprintf(w, "%d skipped: %s (%s)\n", len(keys), reason, examples)
+	}
 }

@@ -3,6 +3,7 @@ package main
 import (
 	"bytes"
 	"encoding/json"
+	"io"
 	"strings"
 	"testing"
 )
@@ -16,7 +17,7 @@ func TestReport(t *testing.T) {
 			words := strings.SplitN(e+" ", " ", 3)
 			json.NewEncoder(&in).Encode(event{Action: words[0], Package: modulePrefix + "p", Test: strings.Trim(words[1], "-"), Output: words[2] + "\n"})
 		}
-		if err := watch(&in, &screen, &results); err != nil {
+		if err := watch(&in, &screen, io.Discard, &results); err != nil {
 			t.Fatal(err)
 		}
 		r, err := newReport(results.Bytes(), "# a reason\np TestListed/*\n")
@@ -34,10 +35,12 @@ func TestReport(t *testing.T) {
 		}
 	}
 	skip := []string{"output TestA/b a_test.go:7: needs root", "skip TestA/b", "pass TestA", "pass -"}
-	f(skip, false, true, "p TestA/b\n\ta_test.go:7: needs root", "p ^(TestA)$", "2 passed, 0 failed, 1 skipped")
+	f(skip, false, true, "1 skipped: needs root (p TestA/b)", "p ^(TestA)$", "2 passed, 0 failed, 1 skipped")
 	f(skip, true, false, "not allowed in CI: p TestA/b")
 	f(append(skip, "pass TestA/b"), true, true, "0 skipped")
-	f([]string{"skip TestListed/x", "pass -"}, true, true, "skipped: p TestListed/x")
+	f([]string{"skip TestListed/x", "pass -"}, true, true, "(p TestListed/x)")
+	f(append(skip, "output TestB b_test.go:9: needs root", "skip TestB"), false, true, "2 skipped: needs root (p TestA/b, ...)\n2 passed")
+	f([]string{"pass TestA", "output - ok p (cached)", "pass -"}, true, true, "p\t(cached)")
 	f([]string{"output - e2e: skipped: no root", "pass -"}, true, false, "p\n\te2e: skipped: no root")
 	f([]string{"output TestA got 1", "fail TestA", "pass TestA", "pass -"}, false, false, "got 1", "FAILED: p TestA")
 	f([]string{"output TestA panic: timed out", "fail -"}, false, false, "panic: timed out", "FAILED: p")

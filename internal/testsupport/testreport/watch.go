@@ -28,7 +28,8 @@ type result struct {
 }
 
 // watch prints a line for each package and the output of each failure, and writes the results as JSON lines.
-func watch(in io.Reader, screen, results io.Writer) error {
+// It copies all output of the tests to log.
+func watch(in io.Reader, screen, log, results io.Writer) error {
 	output := map[string]map[string][]string{} // of running tests, by package and test
 	ranTests := map[string]bool{}
 	for lines := bufio.NewReader(in); ; {
@@ -51,6 +52,7 @@ func watch(in io.Reader, screen, results io.Writer) error {
 				output[pkg] = map[string][]string{}
 			}
 			if !strings.HasPrefix(e.Output, "=== ") {
+				fmt.Fprint(log, e.Output)
 				output[pkg][e.Test] = append(output[pkg][e.Test], e.Output)
 			}
 		case "pass", "fail", "skip":
@@ -85,6 +87,8 @@ func show(screen io.Writer, r *result, output map[string][]string) {
 		fmt.Fprint(screen, strings.Join(output[r.Test], ""))
 	case slices.Contains(output[r.Test], "WARNING: DATA RACE\n"): // among parallel tests, another test fails for it
 		fmt.Fprint(screen, strings.Join(output[r.Test], ""))
+	case r.Test == "" && strings.Contains(strings.Join(output[""], ""), "(cached)"):
+		fmt.Fprintf(screen, "ok  \t%s\t(cached)\n", r.Package)
 	case r.Test == "":
 		fmt.Fprintf(screen, "ok  \t%s\t%.1fs\n", r.Package, r.Seconds)
 	}
