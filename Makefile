@@ -5,9 +5,7 @@ DESTDIR  ?=
 FUZZTIME ?= 60s
 export TIMEOUT ?= 20m
 SOAK     ?= 30m
-NEMESIS  ?= 3m
-CLIENTS  ?= 30000
-LONG     ?= soak-fleet soak-hosts soak-keeper soak-experiments referee simulate fuzz
+LONG     ?= long fuzz
 GO       ?= go
 VERSION  ?= $(shell git describe --tags --dirty 2>/dev/null)
 LDFLAGS  ?= $(if $(VERSION),-X github.com/pushfleet/pushfleet/internal/build.Version=$(VERSION))
@@ -15,99 +13,78 @@ export CGO_ENABLED ?= 0
 # What scripts/test-deps.sh has unpacked: Prometheus and its tools.
 export PATH := $(CURDIR)/.tools/usr/bin:$(PATH)
 
+TIERS = integration,e2e,long
 # What draws the dashboards, in TypeScript.
 RENDER = dashboards/render
 # The JavaScript client.
 JS = clients/js
 
-# The browser and proxy tests have a target of their own.
-packages = $(shell $(GO) list ./... | grep -v '/e2e')
-
 gofmt = files=$$(gofmt -l $$(find . -name '*.go' -not -path '*/node_modules/*' -not -path './.*')); if [ -n "$$files" ]; then echo "gofmt -w $$files"; exit 1; fi
 
-.PHONY: release modules releases prepare quick all help build check lint test test-all test-rest test-long test-kernels test-arm64 race fleet js bench bench-million bench-peers bench-overload bench-keeper fuzz e2e soak soak-keeper soak-fleet soak-hosts soak-experiments referee soak-memory soak-health record-drills simulate run chat orders package image chart install clean deps gen gen-handover gen-docs probe-release dashboards-png
+.DEFAULT_GOAL := all
+.PHONY: $(shell sed -n 's/^\([a-z0-9-]*\):.*/\1/p' Makefile)
 
-all: check test ## format check, vet, build and "make test"
-
-help: ## list the targets
-	@awk -F ':.*## ' '/^[a-z0-9.\/-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
-
-build: ## bin/pushd, bin/keeper and bin/pushctl
-	$(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/ ./pushd ./keeper ./pushctl
-	@ln -sf pushd bin/pushfleetd
-
+##@ Every day
 run: build ## a node on loopback with a little traffic, until ctrl-C
 	@scripts/run.sh
 
-$(JS)/dist/index.js: $(JS)/node_modules/.package-lock.json $(wildcard $(JS)/src/*)
-	cd $(JS) && npm run --silent build
+quick: build ## the format check, and the logic tests that your changes since BASE (the upstream branch) can reach
+	@$(gofmt)
+	@scripts/test.sh quick
 
-dist/pushfleet.js: $(JS)/dist/index.js ## the JavaScript client as a single file for browsers
-	@mkdir -p dist
-	sed '/^..# sourceMappingURL/d' $< > $@
+test: build ## the logic tests and a short run on three nodes; needs only Go. RACE=1 adds the race detector
+	@scripts/test.sh logic+smoke $(if $(RACE),race)
 
+# Code that plants trouble does what staticcheck warns of, and a test of full disks
+# does the same thing twice (SA4000). An example that needs a running node has no caller.
+lint: export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
+lint: modules ## staticcheck, deadcode, tsc, eslint, shellcheck, ruff and mypy; "make deps" installs the last three
+	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags $(TIERS) -checks inherit,-SA4000 ./...
+	@dead=$$($(GO) run golang.org/x/tools/cmd/deadcode@v0.54.0 -test -tags $(TIERS),plant ./...) || exit 1; \
+		! echo "$$dead" | grep -v -e '^$$' -e 'example_test.go:.*func: Example$$'
+	cd $(RENDER) && node_modules/.bin/tsc
+	cd $(JS) && npm run --silent lint
+	scripts/lint-scripts.sh
+
+check: ## gofmt, go vet, sh -n, and a check for committed binaries
+	@$(gofmt)
+	$(GO) vet -trimpath -tags $(TIERS) ./...
+	$(GO) vet -trimpath -tags $(TIERS),fewpartitions ./pushd/cluster/routing
+	@for f in scripts/*.sh scripts/*/*.sh examples/*.sh systemd/scripts/* .ci/run; do sh -n $$f || exit 1; done
+	@! LC_ALL=C git grep -al -e '^.ELF' -- ':!*.o' || { echo "binaries must not be committed: remove them with git rm --cached"; exit 1; }
+
+# The compiler is faster with less garbage collection.
+build: ## bin/pushd, bin/keeper and bin/pushctl
+	GOGC=400 $(GO) build -trimpath -ldflags '$(LDFLAGS)' -o bin/ ./pushd ./keeper ./pushctl
+	@ln -sf pushd bin/pushfleetd
+
+all: check test ## format check, vet, build and "make test"
+
+clean: ## remove build output
+	rm -rf bin dist $(JS)/build $(JS)/dist
+
+help: ## list the targets
+	@awk -F ':.*## ' '/^##@/ { print "\n" substr($$0, 5) } /^[a-z0-9.\/-]+:.*## / { printf "  make %-17s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+
+##@ Examples
 chat: build $(JS)/dist/index.js ## run the example chat application; see examples/chat
 	@examples/run.sh chat
 
 orders: build $(JS)/dist/index.js ## run the example with a Node.js back end; see examples/orders
 	@examples/run.sh orders
 
-check: ## gofmt, go vet, sh -n, and a check for committed binaries
-	@$(gofmt)
-	$(GO) vet -trimpath ./...
-	@for f in scripts/*.sh examples/*.sh systemd/scripts/* .ci/run; do sh -n $$f || exit 1; done
-	@! LC_ALL=C git grep -al -e '^.ELF' -- ':!*.o' || { echo "binaries must not be committed: remove them with git rm --cached"; exit 1; }
-
-# Code that plants trouble does what staticcheck warns of, and a test of full disks
-# does the same thing twice (SA4000). An example that needs a running node has no caller.
-lint: export GOFLAGS := $(shell $(GO) env GOFLAGS) -trimpath
-lint: modules ## staticcheck, deadcode, tsc and eslint on all code, including tests
-	$(GO) run honnef.co/go/tools/cmd/staticcheck@v0.8.2 -tags e2e,long -checks inherit,-SA4000 ./...
-	@dead=$$($(GO) run golang.org/x/tools/cmd/deadcode@v0.54.0 -test -tags e2e,long,plant ./...) || exit 1; \
-		! echo "$$dead" | grep -v -e '^$$' -e 'example_test.go:.*func: Example$$'
-	cd $(RENDER) && node_modules/.bin/tsc
-	cd $(JS) && npm run --silent lint
-
-# npm writes this file last, so that it tells whether the modules are current.
-%/node_modules/.package-lock.json: %/package-lock.json
-	cd $* && npm ci --ignore-scripts --legacy-peer-deps --no-audit --no-fund
-
-deps: ## install the system packages and tools that "make test-all" needs
-	@scripts/test-deps.sh
-
-modules: $(RENDER)/node_modules/.package-lock.json $(JS)/node_modules/.package-lock.json
-
-releases: ## build the earlier releases that tests compare with
-	@scripts/build-release.sh
-
-# The downloads run beside the compiler, which is faster with less garbage collection.
-prepare: ## fetch and build everything that "make test-all" needs
-	@$(MAKE) --no-print-directory -j1 deps modules & downloads=$$!; \
-		GOGC=400 $(MAKE) --no-print-directory -j1 build releases; built=$$?; \
-		wait $$downloads && exit $$built
-	@GOGC=400 scripts/test-prepare.sh
-
-quick: build ## the format check, and the unit tests that your changes since BASE (the upstream branch) can reach
-	@$(gofmt)
-	@scripts/test.sh quick
-
-test: build ## unit tests and a short run on three nodes; needs only Go, and no root. RACE=1 adds the race detector
-	@scripts/test.sh $(if $(RACE),race,unit)
-	@echo '"make test-all" adds the race detector, the JavaScript client, browsers, systemd, containers, kernels and earlier releases.'
-	@echo 'It also runs the skipped tests that need root or another program, and it installs Debian packages.'
-
+##@ More tests
 test-all: prepare ## all tests but the long ones; needs root on Debian, and installs what the tests need
-	@$(MAKE) --no-print-directory -k -j1 test test-rest RACE=1
+	@FULL=1 scripts/test.sh logic+smoke race integration fleet e2e js+kernels
 
-# The second half of test-all.
 test-rest:
-	@scripts/test.sh fleet e2e js+kernels
-
-test-long: deps ## the tests that take hours, as root: soak-fleet, soak-hosts, soak-keeper, soak-experiments, referee, simulate and fuzz, or those in LONG
-	@$(MAKE) --no-print-directory -k -j1 $(LONG)
+	@scripts/test.sh integration fleet e2e js+kernels
 
 race: build ## the same as "make test RACE=1"
-	@scripts/test.sh race
+	@scripts/test.sh logic+smoke race
+
+integration: build ## the tests with real nodes, under the race detector; ONLY=FOLDER selects some
+	@scripts/test.sh integration
 
 fleet: deps build releases ## tests of fleets of nodes and keepers in network namespaces
 	@scripts/test.sh fleet
@@ -118,47 +95,58 @@ e2e: prepare ## tests of the built programs with real browsers, proxies and cont
 js: build $(JS)/node_modules/.package-lock.json ## dist/pushfleet-VERSION.tgz, the JavaScript client, and its tests
 	@scripts/test.sh js
 
-soak-keeper: build releases ## inject faults into keepers of two releases for NEMESIS (3m), and check linearizability with Porcupine
-	E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -timeout 0 -run Linearizable -v ./keeper/e2e
+test-kernels: ## test every probe on Debian's kernels in an emulator; about a minute each
+	@scripts/test-kernels.sh $(KERNELS)
 
-soak-hosts: prepare build ## replace hosts, copy their disks, and restore whole fleets
-	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run 'TestReplaceAllHosts|TestReplaceHostDuringUpgrade|TestRecoverWithSpares|TestSpareKeepsItsClients|TestInterruptedRemoval|TestSpareDiesDuringRemoval|TestCopiedDisk|TestRestoreOfTwoRegions|TestRestoreIntoRunningFleet' -v ./pushd/cluster/e2e
-	$(GO) test -trimpath -tags e2e,long -count=1 -run TestSpareTakesOver -v ./systemd/e2e
+test-arm64: ## test the probes and pushd on Debian's arm64 kernels in an emulator; several minutes each
+	@scripts/test-kernels.sh --arm64 $(KERNELS)
 
-soak-fleet: build ## long faults, a disaster, and random faults for NEMESIS (3m) with CLIENTS (30000); verifies every message
-	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run TestFaultsOutlast -v ./pushd/cluster/e2e
-	$(GO) test -trimpath -tags long -count=1 -run TestMessagesFlowWhileALargeStoreOpens -v ./pushd/node
-	E2E_DISASTER=1 BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -run TestOneHostGrowsToThree -v ./pushd/cluster/e2e
-	E2E_CLIENTS=$(CLIENTS) E2E_NEMESIS=$(NEMESIS) BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -timeout 0 -parallel 1 -run 'TestFleet|TestOperator|TestRestless' -v ./pushd/cluster/e2e
+# The downloads run beside the compiler.
+prepare: ## fetch and build everything that "make test-all" needs
+	@$(MAKE) --no-print-directory -j1 deps modules & downloads=$$!; \
+		GOGC=400 $(MAKE) --no-print-directory -j1 build releases; built=$$?; \
+		wait $$downloads && exit $$built
+	@GOGC=400 scripts/test-prepare.sh
 
-soak-experiments: build ## checks that an experiment finds a shadow that uses 20 % more CPU, that harmless changes pass, and counts the right verdicts in 40 experiments on demo traffic
-	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run 'TestTeeHandicapIsFound|TestTeeOnTheDemo|TestTeePassesHarmlessChanges' -v ./pushctl/e2e
+deps: ## install the system packages and tools that "make test-all" needs
+	@scripts/test-deps.sh
+
+releases: ## build the earlier releases that tests compare with
+	@scripts/build-release.sh
+
+modules: $(RENDER)/node_modules/.package-lock.json $(JS)/node_modules/.package-lock.json
+
+# npm writes this file last, so that it tells whether the modules are current.
+%/node_modules/.package-lock.json: %/package-lock.json
+	cd $* && npm ci --ignore-scripts --legacy-peer-deps --no-audit --no-fund
+
+##@ Long tests
+test-long: deps ## "make long" and "make fuzz", or the targets in LONG; takes hours
+	@$(MAKE) --no-print-directory -k -j1 $(LONG)
+
+long: prepare ## the tests with the tag "long", as root; ONLY=FOLDER selects some, as the next targets do
+soak-fleet: build ## long faults, a disaster, and random faults for NEMESIS (3m) with CLIENTS (30000)
+soak-fleet: ONLY = pushd/cluster/e2e/long_test.go pushd/node
+soak-hosts: prepare ## replace hosts, copy their disks, and restore whole fleets
+soak-hosts: ONLY = pushd/cluster/e2e/roles_long_test.go systemd
+soak-keeper: build releases ## inject faults into keepers for NEMESIS (3m), and check linearizability
+soak-keeper: ONLY = keeper/e2e
+soak-experiments: build ## count the right verdicts of experiments on real nodes
+soak-experiments: ONLY = pushctl/e2e
+simulate: ## the simulators, with 1,000 nodes and with SEEDS (100000) seeds
+simulate: ONLY = pushd/cluster/routing pushd/gateway pushctl/experiment keeper -keeper/e2e
+long soak-fleet soak-hosts soak-keeper soak-experiments simulate:
+	@$(if $(NEMESIS),E2E_NEMESIS=$(NEMESIS)) $(if $(CLIENTS),E2E_CLIENTS=$(CLIENTS)) FULL=1 ONLY='$(ONLY)' scripts/test.sh long
 
 referee: build ## compares status, top, why, rollouts and experiments with the clients' own records, from SEED (the time); 30 minutes on an idle machine
-	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -timeout 0 -run TestScore -v ./internal/referee/e2e -referee.seed $(or $(SEED),$(shell date +%s))
+	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run TestScore -v ./internal/referee/e2e -referee.seed $(or $(SEED),$(shell date +%s))
 
-soak-memory: build ## three nodes with reconnects, rooms and stored messages for two hours; fails if memory grows
-	BIN=$(CURDIR)/bin $(GO) test -timeout 0 -run '^$$' -bench Endurance -benchtime 1x -v ./pushd/cluster/e2e
+fuzz: ## every fuzz target for FUZZTIME (60s)
+	scripts/fuzz.sh $(FUZZTIME)
 
-soak-health: build ## 10 minutes of bad clients, a port scanner and an upgrade; fails if pushctl status reports a problem
-	scripts/bench/soak-health.py bin
-
-record-drills: ## record incidents on real nodes for the tests of internal/impact, and replay them; takes 4 minutes
-	$(GO) test -trimpath -count=1 -tags long ./internal/impact/drills
-	$(GO) test -trimpath -count=1 ./internal/impact
-
-simulate: ## check delivery under random faults on a simulated network, with 1,000 nodes and with SEEDS (100000) seeds
-	$(GO) test -trimpath -count=1 -timeout 0 -run 'TestLargeFleet|TestSimulation' -v ./pushd/cluster/routing ./pushd/gateway/dispatch -sim.nodes 1000
-	$(GO) test -trimpath -tags fewpartitions -c -o bin/simulator ./pushd/cluster/routing
-	share=$$(( $(or $(SEEDS),100000) / $$(nproc) )); seq 0 $$share $$(( share * $$(nproc) - 1 )) | GOGC=300 GOMEMLIMIT=512MiB xargs -P 0 -I FIRST \
-		bin/simulator -test.cpu 1 -test.v -test.run 'TestSimulatedSeeds|TestSimulatedClients$$|TestShortageOfCPU' -sim.first FIRST -sim.seeds $$share -sim.clientseeds $$share
-	$(GO) test -trimpath -count=1 -timeout 0 -run TestSimulatedStores -v ./keeper/nodes -sim.seeds $(or $(SEEDS),100000)
-	$(GO) test -trimpath -count=1 -timeout 0 -run TestSimulatedHosts -v ./keeper/roles -sim.seeds $(or $(SEEDS),100000)
-	$(GO) test -trimpath -count=1 -timeout 0 -run TestEarlyStopping -v ./pushctl/experiment/verdict -runs 10000
-	$(GO) test -trimpath -count=1 -timeout 0 -run TestReconcilerModel ./keeper/acme -seeds 1000
-
+##@ Benchmarks
 bench: build ## Go benchmarks, then 200,000 connections to one node
-	$(GO) test -run '^$$' -bench . -benchmem $(packages)
+	$(GO) test -tags integration -run '^$$' -bench . -benchmem ./...
 	scripts/bench/conns.sh 200000
 
 bench-million: build ## a million connections to one node, with a heartbeat every PING_SECONDS (120)
@@ -173,20 +161,29 @@ bench-overload: build ## overload three nodes in control groups, as root; OVERLO
 	$(GO) build -trimpath -o bin/peers/nats-server github.com/nats-io/nats-server/v2
 	scripts/bench/overload.py $(OVERLOAD)
 
-test-kernels: ## test every probe on Debian's kernels in an emulator; about a minute each
-	@scripts/test-kernels.sh $(KERNELS)
-
-test-arm64: ## test the probes and pushd on Debian's arm64 kernels in an emulator; several minutes each
-	@scripts/test-kernels.sh --arm64 $(KERNELS)
-
-fuzz: ## every fuzz target for FUZZTIME (60s)
-	scripts/fuzz.sh $(FUZZTIME)
-
 bench-keeper: build ## three keepers with up to 4,000 nodes, compared with etcd if it is installed
 	scripts/bench/keeper.sh
 
 soak: build ## steady load for SOAK (30m); fails when a message is lost
 	scripts/bench/soak.sh $(SOAK)
+
+soak-memory: build ## three nodes with reconnects, rooms and stored messages for two hours; fails if memory grows
+	BIN=$(CURDIR)/bin $(GO) test -tags e2e -timeout 0 -run '^$$' -bench Endurance -benchtime 1x -v ./pushd/cluster/e2e
+
+soak-health: build ## 10 minutes of bad clients, a port scanner and an upgrade; fails if pushctl status reports a problem
+	scripts/bench/soak-health.py bin
+
+##@ Packaging
+install: build ## install into PREFIX (/usr/local), with shell completions
+	install -D -m 755 bin/pushd $(DESTDIR)$(PREFIX)/bin/pushd
+	ln -sf pushd $(DESTDIR)$(PREFIX)/bin/pushfleetd
+	install -D -m 755 bin/keeper $(DESTDIR)$(PREFIX)/bin/keeper
+	install -D -m 755 bin/pushctl $(DESTDIR)$(PREFIX)/bin/pushctl
+	install -d $(DESTDIR)$(PREFIX)/share/bash-completion/completions \
+		$(DESTDIR)$(PREFIX)/share/zsh/site-functions $(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d
+	bin/pushctl completion bash > $(DESTDIR)$(PREFIX)/share/bash-completion/completions/pushctl
+	bin/pushctl completion zsh > $(DESTDIR)$(PREFIX)/share/zsh/site-functions/_pushctl
+	bin/pushctl completion fish > $(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d/pushctl.fish
 
 package: ## dist/pushfleet_VERSION_ARCH.deb; ARCH=arm64 to cross-compile
 	@scripts/release/package.sh
@@ -200,33 +197,31 @@ image: ## dist/pushfleet_VERSION_ARCH.oci.tar, a container image
 chart: ## dist/pushfleet-VERSION.chart.tgz, the Helm chart
 	@scripts/release/chart.sh
 
-install: build ## install into PREFIX (/usr/local), with shell completions
-	install -D -m 755 bin/pushd $(DESTDIR)$(PREFIX)/bin/pushd
-	ln -sf pushd $(DESTDIR)$(PREFIX)/bin/pushfleetd
-	install -D -m 755 bin/keeper $(DESTDIR)$(PREFIX)/bin/keeper
-	install -D -m 755 bin/pushctl $(DESTDIR)$(PREFIX)/bin/pushctl
-	install -d $(DESTDIR)$(PREFIX)/share/bash-completion/completions \
-		$(DESTDIR)$(PREFIX)/share/zsh/site-functions $(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d
-	bin/pushctl completion bash > $(DESTDIR)$(PREFIX)/share/bash-completion/completions/pushctl
-	bin/pushctl completion zsh > $(DESTDIR)$(PREFIX)/share/zsh/site-functions/_pushctl
-	bin/pushctl completion fish > $(DESTDIR)$(PREFIX)/share/fish/vendor_completions.d/pushctl.fish
+dist/pushfleet.js: $(JS)/dist/index.js ## the JavaScript client as a single file for browsers
+	@mkdir -p dist
+	sed '/^..# sourceMappingURL/d' $< > $@
 
-gen-handover: ## regenerate the code that carries state across a live upgrade
-	$(GO) run ./pushd/memory/handover/generate pushd
+$(JS)/dist/index.js: $(JS)/node_modules/.package-lock.json $(wildcard $(JS)/src/*)
+	cd $(JS) && npm run --silent build
 
+##@ Generated files
 gen: gen-handover ## regenerate the committed generated files: handover code, dashboards, eBPF objects (clang-14)
 	$(GO) run ./dashboards/generate dashboards
 	@scripts/gen-bpf.sh
 
-probe-release: ## let the probes support a Go release, as in RELEASE=go1.28.0, and test them with it (needs root)
-	@GEN_LAYOUT=1 scripts/test-go-releases.sh $(RELEASE)
+gen-handover: ## regenerate the code that carries state across a live upgrade
+	$(GO) run ./pushd/memory/handover/generate pushd
 
 gen-docs: build ## docs/reference, from the built programs (needs root)
 	GEN_DOCS=1 BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e -count=1 -run TestReference ./docs/e2e
 	GEN_DOCS=1 $(GO) test -trimpath -count=1 -run TestErrorReference ./internal/house
 
-dashboards-png: build $(RENDER)/node_modules/.package-lock.json ## screenshots of the dashboards, from a fleet that runs for 4 minutes on an idle machine
-	BIN=$(CURDIR)/bin DASHBOARDS_PNG=$(CURDIR)/dashboards/png $(GO) test -tags e2e -count=1 -run TestPictures ./dashboards/e2e
+probe-release: ## let the probes support a Go release, as in RELEASE=go1.28.0, and test them with it (needs root)
+	@GEN_LAYOUT=1 scripts/test-go-releases.sh $(RELEASE)
 
-clean: ## remove build output
-	rm -rf bin dist $(JS)/build $(JS)/dist
+record-drills: ## record incidents on real nodes for the tests of internal/impact, and replay them; takes 4 minutes
+	$(GO) test -trimpath -count=1 -tags $(TIERS) ./internal/impact/drills
+	$(GO) test -trimpath -count=1 ./internal/impact
+
+dashboards-png: build $(RENDER)/node_modules/.package-lock.json ## screenshots of the dashboards, from a fleet that runs for 4 minutes on an idle machine
+	BIN=$(CURDIR)/bin DASHBOARDS_PNG=$(CURDIR)/dashboards/png $(GO) test -tags e2e,long -count=1 -run TestPictures ./dashboards/e2e

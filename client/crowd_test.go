@@ -7,6 +7,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 )
 
 // crowd is a node that counts who comes when.
@@ -54,9 +56,7 @@ func (c *crowd) fall(down time.Duration) (most int) {
 }
 
 func TestTenThousandComeBackSpread(t *testing.T) {
-	if testing.Short() {
-		t.Skip("its clients share nothing, and take a minute under the race detector")
-	}
+	testsize.SkipUnderRace(t)
 	synctest.Test(t, func(t *testing.T) {
 		c := &crowd{world: &world{t: t}, came: map[int64]int{}}
 		ctx, stop := context.WithCancel(t.Context())

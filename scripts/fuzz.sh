@@ -16,7 +16,7 @@ passed() {
 for found in $(git grep --untracked -o '^func Fuzz[A-Za-z0-9_]*' -- '*_test.go' | sed 's/func //'); do
 	pkg=./$(dirname "${found%:*}") target=${found#*:}
 	echo "== $pkg $target"
-	go test -trimpath -run '^$' -fuzz "^$target\$" -fuzztime "$time" -fuzzminimizetime 2s -parallel 2 "$pkg" 2>&1 | tee "$log"
+	go test -trimpath -tags integration -run '^$' -fuzz "^$target\$" -fuzztime "$time" -fuzzminimizetime 2s -parallel 2 "$pkg" 2>&1 | tee "$log"
 	passed || failed="$failed $pkg:$target"
 done
 [ -z "$failed" ] || { echo "failed:$failed"; exit 1; }

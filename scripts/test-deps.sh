@@ -155,6 +155,8 @@ if ! command -v helm >/dev/null 2>&1 && [ ! -x $tools/usr/bin/helm ]; then
 	fi
 fi
 [ -x $tools/traefik/bin/traefik ] || conda $tools/traefik traefik
+# For scripts/lint-scripts.sh. The versions are fixed, because newer ones add rules.
+[ -x $tools/linters/bin/mypy ] || conda $tools/linters shellcheck=0.11 ruff=0.16 mypy=2.3
 # containerd is unpacked, because its package would start a service.
 if [ "${1:-}" = cluster ] && [ ! -x $tools/cluster/bin/containerd ]; then
 	dir=$(mktemp -d)

@@ -11,7 +11,7 @@ trap 'rm -r "$work"' EXIT
 generate=${GEN_LAYOUT:-}
 unset GEN_LAYOUT
 
-compile() { go test -C "$source" -vet=off -c -o "$work/" . ./gobin; }
+compile() { go test -C "$source" -tags integration -vet=off -c -o "$work/" . ./gobin; }
 
 # run DIRECTORY COMMAND... runs a command with the release in $root.
 run() (

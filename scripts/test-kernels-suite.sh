@@ -10,7 +10,7 @@ root=$1
 cd "$(dirname "$0")/.."
 export GOARCH=arm64 CGO_ENABLED=0
 
-go test -trimpath -vet=off -ldflags='-s -w' -c -o "$root/bin/" ./pushctl/probe ./pushd/smoke
+go test -trimpath -tags integration -vet=off -ldflags='-s -w' -c -o "$root/bin/" ./pushctl/probe ./pushd/smoke
 mkdir -p "$root/lib" "$root/testdata/target"
 cp /usr/aarch64-linux-gnu/lib/ld-linux-aarch64.so.1 /usr/aarch64-linux-gnu/lib/libc.so.6 "$root/lib/"
 cp pushctl/probe/testdata/target/main.go "$root/testdata/target/"

@@ -1,50 +1,47 @@
 #!/bin/sh
-# Runs stages of tests, then lists the tests that failed or were skipped.
+# Runs stages of tests, then lists the tests that failed or were skipped. Build tags decide the tier of each test.
 #
 #   scripts/test.sh STAGE...      stages that are joined by + run side by side
 #
-#   quick    the unit tests that the changes since BASE can reach; BASE is the upstream branch, or HEAD
-#   unit     all Go tests outside e2e folders
-#   race     the same tests, under the race detector in every package with concurrency
-#   fleet    fleets of nodes and keepers, in network namespaces
-#   e2e      the built programs, with browsers, proxies, containers and earlier releases
-#   js       the JavaScript client
-#   kernels  the probes on Debian's stable kernels, in an emulator
+#   logic        the tests without a tag; Go caches their results
+#   quick        those of them that the changes since BASE can reach; BASE is the main branch by default
+#   race         the tests without a tag, under the race detector
+#   smoke        the test of three real nodes
+#   integration  the tier "integration", under the race detector
+#   fleet, e2e   the tier "e2e": the fleets in network namespaces, and all the rest
+#   long         the tier "long"
+#   js, kernels  the JavaScript client, and the probes on Debian's stable kernels in an emulator
 #
+# ONLY limits integration and long to some folders or files, and TESTFLAGS adds flags of "go test".
 # If STRICT is set, a skipped test fails the run, unless .ci/skips lists it.
-# Lists of packages are passed without quotes on purpose.
-set -eu
+# shellcheck disable=SC2046,SC2086 # Lists of packages and flags are split on purpose.
+# shellcheck disable=SC2089,SC2090 # The go command reads the quotes in GOFLAGS.
+set -euf
 cd "$(dirname "$0")/.."
-export BIN="$PWD/bin" CGO_ENABLED=0
 work=$(mktemp -d)
 trap 'rm -r "$work"' EXIT
 mkdir -p bin
-results=$BIN/test-results-$1.json
+results=$PWD/bin/test-results-$1.json
 : >"$results"
 go mod download
 # No test may download a module. With -trimpath, the builds inside tests share compiled packages with "make build".
-export GOPROXY=off GOFLAGS="$(go env GOFLAGS) -trimpath '-toolexec=\"$PWD/scripts/go-tool.sh\"'"
-go build -o "$work/report" ./internal/testsupport/testreport
+GOFLAGS="$(go env GOFLAGS) -trimpath '-toolexec=\"$PWD/scripts/go-tool.sh\"'"
+export GOFLAGS GOPROXY=off BIN="$PWD/bin" GORACE=atexit_sleep_ms=0 CGO_ENABLED=0
+go build -o "$work/" ./internal/testsupport/testplan ./internal/testsupport/testreport
 
-# These packages take longest. They start first, so that the others run while they wait.
-slow='/(keeper/(store|member)|pushd/(node|engine|cluster/(routing|fleet)|store/(maintenance|backlog|feed|msglog|provision)|e2e)|pushctl/(probe|experiment)|(docs|systemd)/e2e)$'
-go list -tags e2e -f '{{if or .TestGoFiles .XTestGoFiles}}{{.ImportPath}}{{end}}' ./... | sed "s,^$(go list -m),.," >"$work/listed"
-{ grep -E "$slow" "$work/listed" | sort -r && grep -vE "$slow" "$work/listed"; } >"$work/packages"
-grep -v '/e2e$' "$work/packages" >"$work/unit"
+# gotest ARGUMENT... runs "go test", and records the results.
+priority=0 view=watch
+gotest() (
+	case "$*" in *-race=true*) CGO_ENABLED=1 ;; esac
+	{ nice -n $priority go test -json -vet=off -timeout "${TIMEOUT:-20m}" "$@" ${TESTFLAGS:-} </dev/null || touch "$work/failed"; } |
+		"$work/testreport" $view "$results"
+)
 
-# gotest FLAG... PACKAGE... runs tests.
-priority=0
-gotest() {
-	{ nice -n $priority go test -json -vet=off -timeout "${TIMEOUT:-20m}" "$@" || touch "$work/failed"; } | "$work/report" watch "$results"
-}
-
-# run_skipped TITLE COUNT runs the tests that have only been skipped so far, COUNT packages at a time.
-run_skipped() {
-	"$work/report" undecided "$results" .ci/skips >"$work/undecided"
-	[ -s "$work/undecided" ] || return 0
-	sed "s/^/== $1: /" "$work/undecided"
-	tests=$(cut -d' ' -f2 "$work/undecided" | paste -sd'|')
-	gotest -count=1 -p "$2" -tags e2e -run "$tests" $(sed 's,^,./,; s, .*,,' "$work/undecided")
+# tier 'TIER [PATH...]' FLAG... runs the tests of a tier. They depend on more than their code, so no result is cached.
+tier() {
+	plan=$("$work/testplan" args $1)
+	shift
+	echo "$plan" | while read -r arguments; do gotest -count=1 "$@" $arguments; done
 }
 
 quick() {
@@ -54,44 +51,15 @@ quick() {
 	base=$(git merge-base HEAD "$trunk")
 	echo "testing the changes since $trunk ($(git rev-parse --short "$base"))"
 	{ git diff --name-only --no-renames "$base" && git ls-files --others --exclude-standard; } >"$work/changed"
-	go run ./internal/testsupport/testreach <"$work/changed" >"$work/reached"
-	unit $(cat "$work/reached")
+	reached=$(go run ./internal/testsupport/testreach <"$work/changed")
+	gotest -p 6 -parallel 6 $(echo "$reached" | grep -vx ./pushd/smoke)
+	if echo "$reached" | grep -qx ./pushd/smoke; then run_stage smoke; fi
 	if grep -q ^clients/js/ "$work/changed"; then js; fi
 }
 
-# Most tests wait more than they compute, so more run at once than there are processors.
-unit() { gotest -p 6 -parallel 6 "$@"; }
-
-# With -short, a test skips if it is too slow for the race detector.
-race() {
-	concurrency='^\s*go (func|[A-Za-z_.]+\()|sync\.(Mutex|RWMutex|WaitGroup|Map|Pool|Cond|Once)\b|"sync/atomic"|\.Go\(|"net/http/httptest"|/testsupport/test(node|keeper)"'
-	for dir in $(grep -v /internal/house "$work/unit"); do
-		if grep -qE "$concurrency" "$dir"/*.go; then echo "$dir"; fi
-	done >"$work/concurrent"
-	(export CGO_ENABLED=1 GORACE=atexit_sleep_ms=0 && gotest -count=1 -p 4 -parallel 3 -race -short $(cat "$work/concurrent"))
-	# Most of the remaining time goes to simulations that use one processor each.
-	(results=$work/sequential.json && unit -count=1 $(grep -vxFf "$work/concurrent" "$work/unit")) &
-	gotest -count=1 -tags fewpartitions -run "TestSimulatedClient|TestSimulatedScripts" ./pushd/cluster/routing -sim.clientseeds 300
-	run_skipped "without the race detector" 2
-	wait $!
-	cat "$work/sequential.json" >>"$results"
-}
-
-# Real nodes give up a peer that stalls for 3 s, so they get priority over the machine's other work.
-take_priority() { [ "$(id -u)" != 0 ] || priority=-10; }
-
-fleet() {
-	take_priority
-	gotest -count=1 -p 1 -parallel 4 -tags e2e ./pushd/cluster/e2e ./keeper/e2e
-}
-
-# The tests of pushctl starve and measure the processors, so nothing runs beside them.
 e2e() {
-	take_priority
-	gotest -count=1 -p 3 -parallel 3 -tags e2e $(grep '/e2e$' "$work/packages" | grep -vE '/(pushctl|keeper|cluster)/')
-	gotest -count=1 -parallel 4 -tags e2e ./pushctl/e2e
-	# A test of a diagnosis skips if the machine itself was in trouble.
-	[ -z "${STRICT:-}" ] || run_skipped "again, alone" 1
+	tier "e2e -pushd/cluster -keeper -pushctl" -p 4 -parallel 3
+	tier "e2e pushctl" -parallel 4 # these tests starve and measure the processors, so nothing runs beside them
 }
 
 js() {
@@ -106,28 +74,47 @@ kernels() {
 	printf '{"Package":"scripts/test-kernels.sh","Action":"%s"}\n' $action >>"$results"
 }
 
-run_stage() {
+# Most tests wait more than they compute, so more run at once than there are processors.
+run_stage() (
+	began=$(date +%s)
+	case $1/$(id -u) in
+	fleet/0 | e2e/0) priority=-10 ;; # real nodes give up a peer that stalls for 3 s
+	long/*) view=follow ;;           # shows the scores
+	esac
 	case $1 in
 	*+*)
 		run_stage "${1#*+}" &
 		run_stage "${1%%+*}"
 		wait $!
 		;;
-	unit) unit -count=1 $(cat "$work/unit") ;;
-	quick | race | fleet | e2e | js | kernels) $1 ;;
+	logic | race)
+		packages=$("$work/testplan" packages logic)
+		if [ $1 = race ]; then gotest -race=true -p 3 -parallel 3 $packages; else gotest -p 6 -parallel 6 $packages; fi
+		;;
+	smoke) gotest -count=1 -tags integration ./pushd/smoke ;;
+	integration) tier "integration -pushd/smoke ${ONLY:-}" -p 4 -parallel 4 ;;
+	fleet) tier "e2e pushd/cluster keeper" -p 1 -parallel 4 ;;
+	long) tier "long ${ONLY:-}" -p 1 -parallel 1 -timeout 0 ;;
+	quick | e2e | js | kernels) $1 ;;
 	*) echo "scripts/test.sh: there is no stage $1; see the top of this file" >&2 && exit 2 ;;
 	esac
-}
+	echo "== $1 took $(($(date +%s) - began)) s"
+)
 
 for stage; do
 	echo "== $stage"
-	began=$(date +%s)
 	run_stage "$stage"
-	echo "== $stage took $(($(date +%s) - began)) s"
 done
 
-echo "== summary"
 summary=summary
-[ -z "${STRICT:-}" ] || summary=strict
-"$work/report" $summary "$results" .ci/skips
+if [ -n "${STRICT:-}" ]; then
+	summary=strict
+	# A test of a diagnosis skips if the machine itself was in trouble. A test that has failed never runs again.
+	"$work/testreport" undecided "$results" .ci/skips | while read -r package tests; do
+		echo "== again, alone: $package $tests"
+		priority=-10 gotest -count=1 -tags integration,e2e -run "$tests" "./$package"
+	done
+fi
+echo "== summary"
+"$work/testreport" $summary "$results" .ci/skips
 [ ! -e "$work/failed" ]

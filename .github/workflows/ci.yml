@@ -13,7 +13,7 @@ jobs:
     strategy:
       fail-fast: false
       matrix:
-        part: [lint, unit, fleet, e2e, js, kernels]
+        part: [lint, logic, integration, e2e]
     runs-on: ubuntu-latest
     timeout-minutes: 60
     # The tests install Debian packages, and need root for network namespaces, eBPF and containers.

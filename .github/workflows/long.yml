@@ -9,11 +9,27 @@ permissions:
   contents: read
 
 jobs:
+  # Each package with tests of the tier "long" gets a job.
+  plan:
+    runs-on: ubuntu-latest
+    outputs:
+      parts: ${{ steps.plan.outputs.parts }}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version: 1.26.x
+      - id: plan
+        run: |
+          go run ./internal/testsupport/testplan packages long >packages
+          echo "parts=$(jq -Rnc '[inputs | "long ONLY=" + .] + ["fuzz"]' packages)" >>"$GITHUB_OUTPUT"
+
   test:
+    needs: plan
     strategy:
       fail-fast: false
       matrix:
-        target: [soak-fleet, soak-keeper, soak-experiments, referee, simulate, fuzz] # the parts of "make test-long"
+        target: ${{ fromJSON(needs.plan.outputs.parts) }}
     runs-on: ubuntu-latest
     timeout-minutes: 300
     container:
@@ -25,8 +41,8 @@ jobs:
           fetch-depth: 0
       - uses: ./.github/actions/setup
         with:
-          cache: ${{ matrix.target }}
-      - run: make test-long LONG=${{ matrix.target }}
+          cache: long
+      - run: make ${{ matrix.target }}
       - uses: actions/upload-artifact@v4
         if: failure() && matrix.target == 'fuzz'
         with:

@@ -1,9 +1,10 @@
-//go:build e2e
+//go:build e2e && long
 
 package e2e
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"image"
 	"image/color"
@@ -30,13 +31,10 @@ const (
 	picturesFor = 3 * time.Minute
 )
 
-// TestPictures draws the dashboards of a fleet with one incident. Only "make dashboards-png" runs it.
+// TestPictures draws the dashboards of a fleet with one incident. "make dashboards-png" keeps the pictures.
 // It needs an idle machine, because the pictures show latencies.
 func TestPictures(t *testing.T) {
-	out := os.Getenv("DASHBOARDS_PNG")
-	if out == "" {
-		t.Skip("draws pictures only for make dashboards-png, which sets DASHBOARDS_PNG")
-	}
+	out := cmp.Or(os.Getenv("DASHBOARDS_PNG"), t.TempDir())
 	f := newFleet(t)
 	for _, n := range []string{"a", "b", "c"} {
 		links := []string{"--fleet", fmt.Sprintf("127.0.0.1:%d", port(n)+5)} // the first spare port is the client port of b

@@ -7,6 +7,8 @@ import (
 	"unsafe"
 
 	"pgregory.net/rapid"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 )
 
 func TestWindowsIs64BytesWithoutPointers(t *testing.T) {
@@ -59,9 +61,7 @@ var gapGen = rapid.OneOf(
 // Long steady loads, where rounding has the time to pile up. At 1000/s and
 // above a float32 rounded to nearest is off by 0.3 to 5 %.
 func TestAddDoesNotDriftUnderLoad(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow, and has no concurrency for the race detector")
-	}
+	testsize.SkipUnderRace(t)
 	f := func(name string, perMs float64, n int, poisson bool) {
 		t.Run(name, func(t *testing.T) {
 			rng := rand.New(rand.NewPCG(7, 11))

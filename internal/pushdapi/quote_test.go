@@ -1,10 +1,7 @@
 package pushdapi
 
 import (
-	"os/exec"
 	"testing"
-
-	"pgregory.net/rapid"
 )
 
 func TestQuote(t *testing.T) {
@@ -26,19 +23,4 @@ func TestQuote(t *testing.T) {
 	f("a'b", `'a'\''b'`)
 	f("a~b", "'a~b'")
 	f("ä", "'ä'")
-}
-
-// TestAShellReadsTheName: whatever the name, a shell takes it as one word.
-func TestAShellReadsTheName(t *testing.T) {
-	sh, err := exec.LookPath("sh")
-	if err != nil {
-		t.Skip("no sh")
-	}
-	rapid.Check(t, func(t *rapid.T) {
-		name := rapid.StringMatching("[ -~]{0,12}").Draw(t, "name")
-		out, err := exec.Command(sh, "-c", "printf %s "+Quote(name)).Output()
-		if err != nil || string(out) != name {
-			t.Fatalf("%q became %q, %v", name, out, err)
-		}
-	})
 }

@@ -10,6 +10,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 )
 
 func TestWhatIsWrittenIsRead(t *testing.T) {
@@ -90,9 +92,7 @@ func TestExtremesKeepTheirForm(t *testing.T) {
 // TestDamageCostsOneKeyAtMost flips each byte of a file in turn: everything
 // before the damage and everything from the next key on is read as it was.
 func TestDamageCostsOneKeyAtMost(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow, and has no concurrency for the race detector")
-	}
+	testsize.SkipUnderRace(t)
 	s := testSchema()
 	e := NewEncoder(s)
 	b, err := e.Header(nil)

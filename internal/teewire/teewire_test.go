@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 )
 
 // sample is a stream with a record of each kind, from two sources.
@@ -105,6 +106,7 @@ func TestBounds(t *testing.T) {
 }
 
 func TestAppendingAllocatesNothing(t *testing.T) {
+	testsize.SkipUnderRace(t)
 	var b Batch
 	data := bytes.Repeat([]byte("x"), 200)
 	f := func() {

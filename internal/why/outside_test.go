@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 )
 
 func TestOutsideVerdicts(t *testing.T) {
@@ -47,6 +48,7 @@ func TestOutsideVerdicts(t *testing.T) {
 }
 
 func TestHeldByDoesNotAllocate(t *testing.T) {
+	testsize.SkipUnderRace(t)
 	o := Outside{OverSeconds: 5, Socket: pushdapi.WatchedSocket{RwndLimited: 1}}
 	if n := testing.AllocsPerRun(10, func() { o.HeldBy() }); n != 0 {
 		t.Errorf("%v allocations", n)

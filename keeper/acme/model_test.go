@@ -1,6 +1,7 @@
 package acme
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -16,10 +17,11 @@ import (
 	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/storeplan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 )
 
-var seeds = flag.Uint64("seeds", 12, "the number of seeds for TestReconcilerModel")
+var seeds = flag.Uint64("seeds", 0, "the number of seeds for TestReconcilerModel")
 
 var errInterrupted = errors.New("interrupted")
 
@@ -295,11 +297,7 @@ func runModel(t *testing.T, seed uint64) {
 }
 
 func TestReconcilerModel(t *testing.T) {
-	count := *seeds
-	if testing.Short() { // the race detector is slow
-		count = min(count, 3)
-	}
-	for seed := range count {
+	for seed := range cmp.Or(*seeds, testsize.Pick[uint64](12, 3)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { runModel(t, seed) })
 		})

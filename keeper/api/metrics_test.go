@@ -195,15 +195,3 @@ func TestEveryCodeHasASeries(t *testing.T) {
 		t.Errorf("only %d codes found; has the file moved?", found)
 	}
 }
-
-func TestPromtool(t *testing.T) {
-	_, s := figured(t)
-	text, _ := scrape(t, s)
-	problems, ok := promtest.Lint(text)
-	if !ok {
-		t.Skip("promtool is not installed (Debian: apt install prometheus); the page is checked by promtest's own reader only")
-	}
-	if problems != "" {
-		t.Error(problems)
-	}
-}

@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package e2e proves keepers, nodes and pushctl as built programs that meet on
 // hosts of their own: faults, deadlines, guards, linearizability.
 package e2e

@@ -13,12 +13,13 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/storelife"
 	"github.com/pushfleet/pushfleet/internal/storeplan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 	"github.com/pushfleet/pushfleet/keeper/state"
 )
 
 var (
 	simFirst = flag.Uint64("sim.first", 0, "the first seed of TestSimulatedStores")
-	simSeeds = flag.Uint64("sim.seeds", 600, "the number of seeds of TestSimulatedStores")
+	simSeeds = flag.Uint64("sim.seeds", 0, "the number of seeds of TestSimulatedStores")
 )
 
 // TestSimulatedStores lets hosts fail, come and go under stored traffic, and crash after any action of their life cycle.
@@ -26,7 +27,8 @@ var (
 // store, unless a new generation gives clients a gap. A new generation needs a cause, and the store must work in the end.
 func TestSimulatedStores(t *testing.T) {
 	reached, actions := map[string]int{}, map[storelife.Action]int{}
-	for seed := *simFirst; seed < *simFirst+*simSeeds; seed++ {
+	seeds := cmp.Or(*simSeeds, testsize.Pick[uint64](600, 60))
+	for seed := *simFirst; seed < *simFirst+seeds; seed++ {
 		s := newScenario(seed)
 		s.actions = actions
 		if err := s.run(); err != nil {
@@ -39,7 +41,7 @@ func TestSimulatedStores(t *testing.T) {
 			}
 		}
 	}
-	if t.Log(reached, actions); *simSeeds >= 600 && (len(reached) < 7 || len(actions) < 10) {
+	if t.Log(reached, actions); seeds >= 600 && (len(reached) < 7 || len(actions) < 10) {
 		t.Errorf("the seeds reached only %v and %v", reached, actions)
 	}
 }

@@ -1,6 +1,7 @@
 package roles_test
 
 import (
+	"cmp"
 	"errors"
 	"flag"
 	"fmt"
@@ -10,13 +11,14 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/storeplan"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 	"github.com/pushfleet/pushfleet/keeper/roles"
 	"github.com/pushfleet/pushfleet/keeper/state"
 )
 
 var (
 	simFirst = flag.Uint64("sim.first", 0, "the first seed of TestSimulatedHosts")
-	simSeeds = flag.Uint64("sim.seeds", 300, "the number of seeds of TestSimulatedHosts")
+	simSeeds = flag.Uint64("sim.seeds", 0, "the number of seeds of TestSimulatedHosts")
 )
 
 // TestSimulatedHosts lets hosts join, fail and leave in any order, with reused names and copied disks. The roles must
@@ -24,7 +26,8 @@ var (
 func TestSimulatedHosts(t *testing.T) {
 	reached := map[string]int{}
 	events := []string{"promote", "hand over the replica", "reuse the name", "refuse the removed", "refuse the copy", "refuse the move"}
-	for seed := *simFirst; seed < *simFirst+*simSeeds; seed++ {
+	seeds := cmp.Or(*simSeeds, testsize.Pick[uint64](300, 30))
+	for seed := *simFirst; seed < *simFirst+seeds; seed++ {
 		w := newWorld(seed, flaws{})
 		if err := w.run(); err != nil {
 			t.Fatalf("seed %d: %v\n%s", seed, err, strings.Join(w.log, "\n"))
@@ -35,7 +38,7 @@ func TestSimulatedHosts(t *testing.T) {
 			}
 		}
 	}
-	if t.Log(reached); *simSeeds >= 300 && len(reached) < len(events) {
+	if t.Log(reached); seeds >= 300 && len(reached) < len(events) {
 		t.Errorf("the seeds reached only %v", reached)
 	}
 }

@@ -1,3 +1,5 @@
+//go:build integration
+
 package store
 
 import (
@@ -13,7 +15,7 @@ import (
 
 // All members of these benchmarks share one machine and one disk.
 //
-//	go test -run '^$' -bench . -benchtime 2s ./keeper/store
+//	go test -tags integration -run '^$' -bench . -benchtime 2s ./keeper/store
 
 func usual(cfg *Config) { cfg.Timing = Timing{} }
 

@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package e2e proves what pushctl says of nodes in trouble, as built programs:
 // causes are planted, and it must name them. A test that needs root, a program
 // or a feature of the kernel skips where it is not there, and says so.
@@ -26,10 +28,6 @@ func TestMain(m *testing.M) {
 }
 
 func run(m *testing.M) int {
-	if testing.Short() {
-		fmt.Println("e2e: skipped by -short: builds programs and plants trouble, about two minutes")
-		return 0
-	}
 	bin = os.Getenv("BIN")
 	if bin == "" {
 		dir, err := os.MkdirTemp("", "e2e")

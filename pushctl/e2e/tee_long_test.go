@@ -1,4 +1,4 @@
-//go:build long
+//go:build e2e && long
 
 package e2e
 
@@ -50,19 +50,20 @@ func TestTeeHandicapIsFound(t *testing.T) {
 // TestTeeOnTheDemo repeats the experiments of docs/ten-minutes.md, and an experiment without a change, on nodes
 // with the traffic of "make run".
 func TestTeeOnTheDemo(t *testing.T) {
-	const nodes, limit = 5, 90 * time.Second
+	// Each experiment starts shadows of its own, and five experiments at once overload two processors.
+	const nodes, limit = 2, 90 * time.Second
 	experiments := []struct {
 		args           string
 		each, wrongMax int // runs on each node, and wrong verdicts on all of them
 		isRight        func(*testing.T, *report) bool
 	}{
-		{"--set write.coalesce_delay=20ms", 2, 1, func(t *testing.T, r *report) bool {
+		{"--set write.coalesce_delay=20ms", 5, 1, func(t *testing.T, r *report) bool {
 			return r.Result == "fail" && r.effect(t, "deliver_p50").Result == "worse" && !r.Trials[0].Verdict.TradeOff
 		}},
-		{"--set queue.messages_max=64", 2, 1, func(t *testing.T, r *report) bool {
+		{"--set queue.messages_max=64", 5, 1, func(t *testing.T, r *report) bool {
 			return r.Result == "fail" && r.Rollout == "" && r.effect(t, "drops").Result == "worse"
 		}},
-		{"--for 2m", 4, 1, func(_ *testing.T, r *report) bool {
+		{"--for 2m", 10, 1, func(_ *testing.T, r *report) bool {
 			return !slices.ContainsFunc(r.Trials[0].Verdict.Effects, func(e effect) bool { return e.Result == "better" || e.Result == "worse" })
 		}},
 	}

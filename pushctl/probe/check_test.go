@@ -3,7 +3,6 @@ package probe
 import (
 	"errors"
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -51,20 +50,6 @@ func TestCheck(t *testing.T) {
 	f(func(h *Facts) { h.HostPIDs = false }, "process numbers", "a container's", "outside")
 	if r := Check(fineHost()); r.Missing() != 0 || r.Cost == nil || r.Cost.Push != 400 {
 		t.Errorf("%+v", r)
-	}
-}
-
-func TestLookAtThisHost(t *testing.T) {
-	h := Look(t.Context())
-	if h.Kernel == "" || h.Arch == "" {
-		t.Errorf("%+v", h)
-	}
-	if os.Geteuid() != 0 {
-		t.Skip("what works is only known to root")
-	}
-	allowed(t)
-	if h.Breakpoints != nil || h.Ring != nil || h.GoLocks != nil || h.Net != nil || h.Cost.Push <= 0 || h.Cost.Return <= 0 {
-		t.Errorf("%+v", h)
 	}
 }
 

@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package e2e proves pushd and pushctl as built programs against clients that
 // nobody here wrote: a browser, npm modules, curl and HAProxy; and against
 // clients that mean harm. A test that needs a program which is not there skips
@@ -22,10 +24,6 @@ func TestMain(m *testing.M) {
 }
 
 func run(m *testing.M) int {
-	if testing.Short() {
-		fmt.Println("e2e: skipped by -short: builds programs and drives browsers, about five minutes")
-		return 0
-	}
 	bin = os.Getenv("BIN")
 	if bin == "" {
 		dir, err := os.MkdirTemp("", "e2e")

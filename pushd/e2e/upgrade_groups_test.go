@@ -1,11 +1,15 @@
+//go:build e2e
+
 package e2e
 
 import (
 	"cmp"
 	"fmt"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"regexp"
+	"strings"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -84,4 +88,10 @@ func (p *process) upgradeAndWait() pushdapi.UpgradeStep {
 	}
 	eventually(p.t, "the old process exits", func() bool { return exited(old) })
 	return step
+}
+
+// exited reports whether a process has ended, even if its parent has not yet waited for it.
+func exited(pid int) bool {
+	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
+	return err != nil || strings.Contains(string(stat), ") Z ")
 }

@@ -1,6 +1,9 @@
+//go:build e2e && long
+
 package e2e
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"runtime"
@@ -97,12 +100,6 @@ func (c crowd) wantWhole(t testing.TB) {
 	t.Logf("%d messages: all came, once and in order", c.delivered())
 }
 
-// exited reports whether a process has ended, even if its parent has not yet waited for it.
-func exited(pid int) bool {
-	stat, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
-	return err != nil || strings.Contains(string(stat), ") Z ")
-}
-
 // floorSeconds is how long TestUpgradeMany measures the delay without an upgrade.
 const floorSeconds = 10
 
@@ -111,10 +108,9 @@ const floorSeconds = 10
 // then. That may not grow.
 func TestUpgradeMany(t *testing.T) {
 	number := func(name string) int { n, _ := strconv.Atoi(os.Getenv(name)); return n }
-	conns, rate, times := number("UPGRADE_CONNS"), number("UPGRADE_RATE"), number("UPGRADE_TIMES")
-	if conns == 0 || rate == 0 || times == 0 {
-		t.Skip("takes minutes: scripts/bench/upgrade.sh")
-	}
+	conns := cmp.Or(number("UPGRADE_CONNS"), 2000)
+	rate := cmp.Or(number("UPGRADE_RATE"), 200)
+	times := cmp.Or(number("UPGRADE_TIMES"), 10)
 	every, _ := time.ParseDuration(os.Getenv("UPGRADE_EVERY"))
 	tick := time.NewTicker(max(every, time.Millisecond))
 	defer tick.Stop()

@@ -12,6 +12,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 )
 
 func TestParse(t *testing.T) {
@@ -236,6 +237,7 @@ func FuzzParse(f *testing.F) {
 }
 
 func TestParseAllocatesNothing(t *testing.T) {
+	testsize.SkipUnderRace(t)
 	line := []byte(`{"users":["a","b"],"id":"x","class":"stored","ttl":"1m","key":"k","data":{"text":"hello"}}`)
 	var s Message
 	if n := testing.AllocsPerRun(100, func() {

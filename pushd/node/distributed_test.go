@@ -1,3 +1,5 @@
+//go:build integration
+
 package node_test
 
 import (
@@ -25,8 +27,8 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testsupport/testmachine"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 )
@@ -182,7 +184,7 @@ func TestLongListsFromTheKeepers(t *testing.T) {
 	t.Parallel()
 	c := startConfigured(t, func(*testnode.Config) {})
 	var long strings.Builder
-	entries := testmachine.Size(t, 50_000, 3000)
+	entries := testsize.Pick(50_000, 3000)
 	for i := range entries {
 		fmt.Fprintf(&long, "10.%d.%d.7\n", i/256, i%256)
 	}

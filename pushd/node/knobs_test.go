@@ -1,3 +1,5 @@
+//go:build integration
+
 package node
 
 import (
@@ -13,7 +15,7 @@ import (
 var update = flag.Bool("update", false, "rewrite testdata/knobs.txt")
 
 // TestKnobNames holds the knobs to testdata/knobs.txt: settings of users and
-// of keepers name them. go test -run KnobNames -update rewrites it.
+// of keepers name them. go test -tags integration -run KnobNames -update rewrites it.
 func TestKnobNames(t *testing.T) {
 	var b strings.Builder
 	for _, k := range Knobs().List() {

@@ -1,3 +1,5 @@
+//go:build integration
+
 package node_test
 
 import (
@@ -9,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testsupport/testmachine"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 )
 
 // A position is good on each node while the one that gave it lives.
@@ -48,7 +50,7 @@ func TestPositionOfAnotherNode(t *testing.T) {
 // in the middle of what all of them are told to send it.
 func TestMovingIsExact(t *testing.T) {
 	t.Parallel()
-	n := testmachine.Size(t, 1500, 450) // messages from each node
+	n := testsize.Pick(1500, 450) // messages from each node
 	nodes := fleetOf(t, "a", "b", "c")
 	for _, on := range nodes {
 		for name, value := range map[string]string{"replay.messages_max": "4096", "queue.messages_max": "65536"} {

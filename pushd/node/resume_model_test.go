@@ -1,3 +1,5 @@
+//go:build integration
+
 package node_test
 
 import (
@@ -20,8 +22,8 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
-	"github.com/pushfleet/pushfleet/internal/testsupport/testmachine"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 )
 
 // traveller is one client that changes its node and its transport all the time. It has a user and two
@@ -140,7 +142,7 @@ func TestEveryLossIsReported(t *testing.T) {
 }
 
 func testEveryLoss(t *testing.T, count, buffer int) {
-	each := testmachine.Size(t, 120, 40) // messages of a stream
+	each := testsize.Pick(120, 40) // messages of a stream
 	keepers := testkeeper.Start(t, 1, nil)
 	var nodes []*testnode.Node
 	for i := range count {

@@ -1,4 +1,4 @@
-//go:build long
+//go:build integration && long
 
 package node_test
 

@@ -1,3 +1,5 @@
+//go:build integration
+
 package node_test
 
 import (
@@ -9,8 +11,8 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/testsupport/testmachine"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 )
 
 // Of two messages in a row a poll often ends with the first. Then the next one has the second or a gap,
@@ -49,7 +51,7 @@ func TestPollsMissNothingUnawares(t *testing.T) {
 			t.Fatalf("poll %d has %d messages, gap: %v", i, got, gap)
 		}
 	}
-	for i := range testmachine.Size(t, 200, 40) {
+	for i := range testsize.Pick(200, 40) {
 		got, _ := poll(nodes[i/2%2], room, room)
 		if _, gap := poll(nodes[(i+1)/2%2], user); got < 2 && !gap {
 			t.Fatalf("poll %d has %d of 2 messages, and no gap follows", i, got)

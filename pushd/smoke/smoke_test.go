@@ -1,3 +1,5 @@
+//go:build integration
+
 // Package smoke tests the main job of the built programs on three nodes. It needs only Go, and no root.
 package smoke
 

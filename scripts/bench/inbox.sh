@@ -7,7 +7,7 @@ cd "$(dirname "$0")/../.."
 n=${1:-200000}
 test=$(mktemp -d)
 trap 'rm -rf "$test"' EXIT
-go test -c -o "$test/inbox" ./pushd/store/inbox
+go test -tags integration -c -o "$test/inbox" ./pushd/store/inbox
 cd "$test"
 for _ in 1 2 3; do
 	./inbox -test.run '^$' -test.bench Store -test.benchtime "${n}x" | grep ^Benchmark

@@ -30,4 +30,4 @@ if [ "$UPGRADE_CONNS" -gt "$room" ]; then
 fi
 UPGRADE_FLAGS="$UPGRADE_FLAGS --knob conns.max=$((UPGRADE_CONNS + 1000))"
 export UPGRADE_CONNS UPGRADE_RATE UPGRADE_TIMES UPGRADE_FLAGS UPGRADE_EVERY UPGRADE_TLS UPGRADE_GC
-exec "${GO:-go}" test -count=1 ./pushd/e2e -run '^TestUpgradeMany$' -v -timeout 2h
+exec "${GO:-go}" test -tags e2e,long -count=1 ./pushd/e2e -run '^TestUpgradeMany$' -v -timeout 2h

@@ -10,7 +10,7 @@ runs:
     - uses: actions/setup-node@v4
       with:
         node-version: 22
-    - uses: mamba-org/setup-micromamba@v2 # scripts/test-deps.sh gets Traefik from conda-forge
+    - uses: mamba-org/setup-micromamba@v2 # scripts/test-deps.sh gets Traefik and the linters from conda-forge
       with:
         init-shell: none
     - run: git config --global --add safe.directory "$PWD"

@@ -1,3 +1,5 @@
+//go:build integration
+
 // Programs that were written for release 0.2.0. Never change this file.
 
 package released

@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package e2e holds the built programs to what earlier releases promised:
 // flags, JSON fields, metric names, stored data, and that programs of both work
 // together. testdata has a folder per release, which is never changed.

@@ -28,10 +28,6 @@ func Program(name string) string { return filepath.Join(os.Getenv(binEnv), name)
 // allows, and returns the exit code. It builds the programs unless BIN names a folder that has them.
 func Main(m *testing.M) int {
 	flag.Parse()
-	if testing.Short() {
-		fmt.Println("testlan: skipped by -short: builds programs and runs fleets, for minutes")
-		return 0
-	}
 	if os.Getenv(insideEnv) != "" {
 		if err := prepare(); err != nil {
 			fmt.Fprintln(os.Stderr, "testlan:", err)

@@ -62,6 +62,7 @@ func parseGraph(list string) graph {
 	}
 	// The smoke test runs two programs, and imports neither.
 	g.tests["pushd/smoke"] = slices.Concat(g.tests["pushd/smoke"], g.code["pushd"], g.code["pushctl"], []string{"pushd", "pushctl"})
+	g.code["pushd/smoke"] = nil // its build tag hides it from the list
 	return g
 }
 
@@ -103,7 +104,7 @@ func (g graph) reached(files []string) []string {
 			}
 		}
 	}
-	return slices.DeleteFunc(slices.Sorted(maps.Keys(dirs)), func(dir string) bool { return path.Base(dir) == "e2e" })
+	return slices.Sorted(maps.Keys(dirs))
 }
 
 // owner returns the folder of the nearest package above a file, which may embed or read that file.

@@ -18,8 +18,6 @@ harness
 pushd queue units
 pushd/smoke
 pushd/smoke.test
-pushd/e2e
-pushd/e2e.test units
 `)
 	source := `read("../docs/runbook.md"); glob("../boards/*.json"); root("..")`
 	if err := g.findReads(fstest.MapFS{"table/page_test.go": {Data: []byte(source)}}); err != nil {

@@ -269,15 +269,3 @@ func TestTwoNodesAreApart(t *testing.T) {
 		t.Errorf("connections %v and %v, want 5000 and 1000", a, b)
 	}
 }
-
-func TestPromtool(t *testing.T) {
-	b := newBench(t)
-	text, _ := scrapeText(t, b)
-	problems, ok := promtest.Lint(text)
-	if !ok {
-		t.Skip("promtool is not installed (Debian: apt install prometheus); the page is checked by promtest's own reader only")
-	}
-	if problems != "" {
-		t.Error(problems)
-	}
-}

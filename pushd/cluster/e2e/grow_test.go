@@ -1,8 +1,9 @@
+//go:build e2e
+
 package e2e
 
 import (
 	"fmt"
-	"os"
 	"strings"
 	"testing"
 	"time"
@@ -29,8 +30,9 @@ func (j *joined) says(text string, args ...string) {
 }
 
 // TestOneHostGrowsToThree adds two hosts under the checker, at first with closed ports. One then changes its address.
-// Under "make soak-fleet", all three are then lost.
-func TestOneHostGrowsToThree(t *testing.T) {
+func TestOneHostGrowsToThree(t *testing.T) { growToThree(t, false) }
+
+func growToThree(t *testing.T, thenLoseAll bool) {
 	var j *joined
 	start := func(flags []string) *fleet {
 		j = newJoined(t, flags)
@@ -82,7 +84,7 @@ func TestOneHostGrowsToThree(t *testing.T) {
 			return followed
 		})
 		c.whole(t)
-		if os.Getenv("E2E_DISASTER") != "" {
+		if thenLoseAll {
 			j.disaster(c, p, second, third)
 		}
 	})

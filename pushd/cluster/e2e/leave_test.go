@@ -1,3 +1,5 @@
+//go:build e2e
+
 package e2e
 
 import (
@@ -7,7 +9,6 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
-	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
 )
 
 // TestRunningHostsLeave shrinks four hosts to one without stopping anything by hand, and takes one of them back.
@@ -82,18 +83,6 @@ func TestRunningHostsLeave(t *testing.T) {
 	}
 	j.boot(second, "n2")
 	status(second, "2 nodes")
-}
-
-// TestRemovalFromRelease040 uses this pushctl on a fleet that is not upgraded yet.
-func TestRemovalFromRelease040(t *testing.T) {
-	j := newJoined(t, nil)
-	j.release = testrelease.Programs(t, testrelease.V040)
-	first := j.setUp("n1", "init")
-	j.do("n2", "join", j.invite(), "--name", "n2", "--root", j.home+"/n2")
-	j.release = ""
-	j.says(`"nodes": 1`, "status", "--root", first.state, "-o", "json")
-	j.refused("earlier release", "", "nodes", "remove", "n2", "--dry-run")
-	j.says("removed n2", "nodes", "remove", "n2")
 }
 
 func (j *joined) stopsAsRemoved(n *node) {

@@ -1,8 +1,10 @@
-//go:build long
+//go:build e2e && long
 
 package e2e
 
 import (
+	"cmp"
+	"os"
 	"testing"
 	"time"
 )
@@ -20,4 +22,27 @@ func TestFaultsOutlastTheLongTimeouts(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestGrownFleetLosesAllHosts(t *testing.T) { growToThree(t, true) }
+
+func TestFleetWithManyClients(t *testing.T) {
+	enlarge(t)
+	TestFleet(t)
+}
+
+func TestOperatorWithManyClients(t *testing.T) {
+	enlarge(t)
+	TestOperator(t)
+}
+
+func TestManyRestlessClients(t *testing.T) {
+	enlarge(t)
+	TestRestlessClients(t)
+}
+
+// enlarge gives a scenario 30,000 clients and three minutes of faults, unless the environment chooses other values.
+func enlarge(t *testing.T) {
+	t.Setenv("E2E_CLIENTS", cmp.Or(os.Getenv("E2E_CLIENTS"), "30000"))
+	t.Setenv("E2E_NEMESIS", cmp.Or(os.Getenv("E2E_NEMESIS"), "3m"))
 }

@@ -1,3 +1,5 @@
+//go:build e2e
+
 // Package e2e proves a fleet of nodes as built programs on hosts of their own. It
 // knows every message that was published and all that clients have seen, and judges
 // whether one was lost, doubled or late without a word while nodes are killed,

@@ -1,3 +1,5 @@
+//go:build e2e
+
 package e2e
 
 import (
@@ -32,14 +34,6 @@ func TestUpgradeFromLastRelease(t *testing.T) {
 
 func TestUpgradeFromRelease050(t *testing.T) {
 	rollFleet(t, testrelease.V050, []int{0, 1, 0, 0, 2})
-}
-
-func TestUpgradeFromRelease040(t *testing.T) {
-	rollFleet(t, testrelease.V040, []int{0, 1, 0, 0, 2})
-}
-
-func TestUpgradeFromRelease030(t *testing.T) {
-	rollFleet(t, testrelease.V030, []int{0, 1, 0, 0, 2})
 }
 
 // rollFleet starts three nodes of a release, and checks every message while it switches the nodes in the

@@ -13,7 +13,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/testsupport/testmachine"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
@@ -29,7 +29,7 @@ import (
 // replaced. From its hello on each client gets each message once and in the order of its node. With rings
 // that are large enough there is no gap; with small ones none is missing without one.
 func TestClientsThatMove(t *testing.T) {
-	for seed := range uint64(testmachine.Size(t, 40, 4)) {
+	for seed := range uint64(testsize.Pick(40, 4)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				w := &world{t: t, rand: rand.New(rand.NewPCG(seed, 1)), ring: []int{1000, 8}[seed%2]}

@@ -11,7 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/testsupport/testmachine"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
@@ -217,7 +217,7 @@ func TestInOrderOnce(t *testing.T) {
 // Over a wire that fails for any time nothing comes twice or out of order, and
 // nothing is missing without both sides being told.
 func TestNoSilentLoss(t *testing.T) {
-	for seed := range uint64(testmachine.Size(t, 10, 1)) {
+	for seed := range uint64(testsize.Pick(10, 1)) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				rng := rand.New(rand.NewPCG(seed, 0))

@@ -10,7 +10,7 @@ import (
 // sends a gap if it cannot reach a member for isolationMax, but not again for each member or each return.
 func TestShortageOfCPUCausesFewGaps(t *testing.T) {
 	receivers, gaps := 0, 0
-	for seed := *simFirst; seed < *simFirst+max(6, *simSeeds/20); seed++ {
+	for seed := *simFirst; seed < *simFirst+max(6, seedCount()/20); seed++ {
 		r := rand.New(rand.NewPCG(seed, 5))
 		f := fault{length: time.Duration(10+r.IntN(50)) * time.Second, kind: "starve", other: []int{4, 6, 12}[seed%3]}
 		s := script{seed: 8*seed + 1, nodes: 3 + r.IntN(3), publishers: "all", faults: []fault{f}} // without broadcasts

@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"cmp"
 	"flag"
 	"maps"
 	"os"
@@ -9,22 +10,26 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 )
 
 var (
 	simFirst = flag.Uint64("sim.first", 0, "the first seed")
 	simBug   = flag.String("sim.bug", "", "a bug to plant in TestSimulatedSeeds")
-	simNodes = flag.Int("sim.nodes", 200, "the number of nodes of TestLargeFleet")
-	simSeeds = flag.Uint64("sim.seeds", 24, "the number of seeds of TestSimulatedSeeds")
+	simNodes = flag.Int("sim.nodes", 0, "the number of nodes of TestLargeFleet")
+	simSeeds = flag.Uint64("sim.seeds", 0, "the number of seeds of TestSimulatedSeeds")
 
-	simClientSeeds = flag.Uint64("sim.clientseeds", 4, "the number of seeds of TestSimulatedClients")
+	simClientSeeds = flag.Uint64("sim.clientseeds", 0, "the number of seeds of TestSimulatedClients")
 )
 
-func TestSimulatedSeeds(t *testing.T) { checkSeeds(t, *simSeeds, 0) }
+func seedCount() uint64 { return cmp.Or(*simSeeds, testsize.Pick[uint64](24, 4)) }
+
+func TestSimulatedSeeds(t *testing.T) { checkSeeds(t, seedCount(), 0) }
 
 // Fleets of more than unpacedMembers nodes collect changes before they move partitions.
 func TestSimulatedSeedsInAPacedFleet(t *testing.T) {
-	checkSeeds(t, max(1, *simSeeds/20), unpacedMembers+2)
+	checkSeeds(t, max(1, seedCount()/20), unpacedMembers+2)
 }
 
 func checkSeeds(t *testing.T, seeds uint64, moreNodes int) {

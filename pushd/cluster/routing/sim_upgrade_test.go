@@ -8,7 +8,7 @@ import (
 
 // Each node is upgraded before its predecessor has its links back, or soon after.
 func TestQuickRollingUpgradeCostsNothing(t *testing.T) {
-	for seed := *simFirst; seed < *simFirst+max(1, *simSeeds/8); seed++ {
+	for seed := *simFirst; seed < *simFirst+max(1, seedCount()/8); seed++ {
 		r := rand.New(rand.NewPCG(seed, 3))
 		s, at := script{seed: seed, nodes: 2 + r.IntN(3), publishers: "all"}, time.Duration(0)
 		for node := range s.nodes {

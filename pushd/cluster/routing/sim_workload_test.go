@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/testsupport/testdelivery"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 	"github.com/pushfleet/pushfleet/pushd/cluster/link"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/view"
@@ -205,7 +206,7 @@ func (c *cluster) failures() (all []testdelivery.Failure) {
 
 // CheckWorkload runs the seeds of the flags with a workload.
 func CheckWorkload(t *testing.T, workload func(*cluster) SimWorkload) {
-	checkScripts(t, *simClientSeeds, drawWorkloadScript, func(s script) *cluster { return s.simulateWith(workload) })
+	checkScripts(t, cmp.Or(*simClientSeeds, testsize.Pick[uint64](4, 1)), drawWorkloadScript, func(s script) *cluster { return s.simulateWith(workload) })
 }
 
 // RunWorkload returns the problems of the script in a file.

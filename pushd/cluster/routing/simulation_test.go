@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
@@ -132,7 +134,7 @@ func (w *world) checkAtRest() {
 }
 
 func TestLargeFleet(t *testing.T) {
-	size := *simNodes
+	size := cmp.Or(*simNodes, testsize.Pick(200, 40))
 	w := newWorld(t, 1, size)
 	for i := range 5 * size {
 		w.anyNode().connect(user(i))

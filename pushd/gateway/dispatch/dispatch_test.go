@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 )
 
 func card(name, region string, weight float64) Card {
@@ -21,9 +22,7 @@ var simNodes = flag.Int("sim.nodes", 200, "the number of nodes of TestSimulation
 // Each node has 10,000 clients and is in one of 5 regions; every hundredth node has twice or three
 // times the weight.
 func TestSimulation(t *testing.T) {
-	if testing.Short() {
-		t.Skip("computes in one goroutine, where the race detector has nothing to find")
-	}
+	testsize.SkipUnderRace(t)
 	const regions = 5
 	nodes, clients := *simNodes, *simNodes*10_000
 	var cards []Card

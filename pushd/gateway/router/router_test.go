@@ -10,6 +10,7 @@ import (
 	"unsafe"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 )
 
@@ -164,9 +165,7 @@ func TestRecordsStaySmall(t *testing.T) {
 const bytesPerUser = 64
 
 func TestMemoryPerUser(t *testing.T) {
-	if testing.Short() {
-		t.Skip("computes in one goroutine, where the race detector has nothing to find")
-	}
+	testsize.SkipUnderRace(t)
 	const n = 1_000_000
 	b := newBench(t, 2*n)
 	defer b.close()

@@ -12,6 +12,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/decay"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 )
 
 var allBy = []By{ByQueued, ByBytes, ByWait, ByDrain, ByIn, ByOut, ByDrops, ByRTT, ByLost, "peak"}
@@ -61,9 +62,7 @@ func bruteForce(q Query, nowMs uint64, srcs []Source) (scores []uint64) {
 }
 
 func TestTopAgreesWithBruteForce(t *testing.T) {
-	if testing.Short() {
-		t.Skip("computes in one goroutine, where the race detector has nothing to find")
-	}
+	testsize.SkipUnderRace(t)
 	const now = uint64(1)<<33 + 500_000
 	where := mustWhere(t, `queued > 3 and (proto == "ws" or in > 0.5 or user endsWith "7")`)
 	rng := rand.New(rand.NewPCG(42, 43))

@@ -1,3 +1,5 @@
+//go:build integration
+
 package reminder_test
 
 import (

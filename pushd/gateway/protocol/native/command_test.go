@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
@@ -80,9 +81,7 @@ func TestParseCommandRefuses(t *testing.T) {
 }
 
 func TestAckAllocatesNothing(t *testing.T) {
-	if raceBuild {
-		t.Skip("under the race detector the pools of encoding/json forget at random")
-	}
+	testsize.SkipUnderRace(t) // the pools of encoding/json then forget at random
 	for _, in := range []string{`{"type":"ack","seq":123456,"ref":1}`, `{"type":"up","data":{"x":[1,2]}}`} {
 		b := []byte(in)
 		n := testing.AllocsPerRun(1000, func() {

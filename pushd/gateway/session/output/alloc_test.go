@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -15,9 +16,7 @@ import (
 // Delivering costs the collector nothing, on any transport: alone, in bursts,
 // and to a group.
 func TestDeliveringAllocatesNothing(t *testing.T) {
-	if raceBuild {
-		t.Skip("the race detector allocates")
-	}
+	testsize.SkipUnderRace(t)
 	f := func(p push.Proto, delay string) { deliverWithout(t, p, delay) }
 	for _, p := range sessiontest.Protos[:3] {
 		f(p, "0s")

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
@@ -37,9 +38,7 @@ func payloadOf(t *testing.T, frame []byte) []byte {
 
 // A frame inflates to the uncompressed frame, and does not depend on what was compressed before it.
 func TestDeflatedFrames(t *testing.T) {
-	if testing.Short() {
-		t.Skip("slow, and has no concurrency for the race detector")
-	}
+	testsize.SkipUnderRace(t)
 	r := rand.New(rand.NewPCG(1, 2))
 	var used Deflater
 	var inflater Inflater

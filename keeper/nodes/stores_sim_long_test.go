@@ -1,0 +1,14 @@
+//go:build long
+
+package nodes
+
+import (
+	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
+)
+
+func TestSimulatedStoresWithManySeeds(t *testing.T) {
+	testsize.Set(t, simSeeds, testsize.Seeds(t))
+	TestSimulatedStores(t)
+}

@@ -1,0 +1,8 @@
+//go:build race
+
+package verdict_test
+
+import "testing"
+
+// TestMain runs no test under the race detector: the simulations are slow, and the package has no goroutines.
+func TestMain(*testing.M) {}
