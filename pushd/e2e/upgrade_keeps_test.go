@@ -124,7 +124,11 @@ func TestUpgradeKeeps(t *testing.T) {
 	t.Run("build", func(t *testing.T) { upgradeKeeps(t, b, b.versions[0], b.versions[1]) })
 	t.Run("group log", func(t *testing.T) { upgradeKeepsGroupLog(t, b) })
 	t.Run("events", func(t *testing.T) { upgradeKeepsEvents(t, b) })
-	for _, commit := range []string{testrelease.FirstHandover, testrelease.V020, testrelease.V030, testrelease.V040, testrelease.V050, testrelease.V060} {
+	upgradeAndRollBack(t, b, testrelease.Latest)
+}
+
+func upgradeAndRollBack(t *testing.T, b *builds, commits ...string) {
+	for _, commit := range commits {
 		// A copy, because the cache may be on another file system than the hard links to it.
 		old := filepath.Join(t.TempDir(), "released")
 		if out, err := exec.Command("cp", filepath.Join(testrelease.Programs(t, commit), "pushd"), old).CombinedOutput(); err != nil {

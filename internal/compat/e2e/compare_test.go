@@ -15,12 +15,15 @@ import (
 	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
 )
 
-// TestBehaviourOfReleases runs one script against each release and this build, and reports every difference that is
+// TestBehaviourOfReleases runs one script against the last release and this build, and reports every difference that is
 // not an addition.
 func TestBehaviourOfReleases(t *testing.T) {
 	t.Parallel()
+	compareBehaviour(t, testrelease.Latest)
+}
+
+func compareBehaviour(t *testing.T, releases ...string) {
 	s := readScript(t)
-	releases := testrelease.All()
 	current := s.run(t, bin, releases[len(releases)-1])
 	for _, release := range releases {
 		t.Run(release, func(t *testing.T) {

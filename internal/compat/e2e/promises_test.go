@@ -233,10 +233,14 @@ func TestPromises(t *testing.T) {
 	}
 }
 
-// TestOldAndNew lets the programs of each release work together with today's.
+// TestOldAndNew lets the programs of the last release work together with today's.
 func TestOldAndNew(t *testing.T) {
 	t.Parallel()
-	for _, release := range testrelease.All() {
+	mixPrograms(t, testrelease.Latest)
+}
+
+func mixPrograms(t *testing.T, releases ...string) {
+	for _, release := range releases {
 		old := testrelease.Programs(t, release)
 		promised := read(t, "../testdata/"+release+"/promises.txt")
 		for name, programs := range map[string][2]string{"old pushctl, new node": {old, bin}, "new pushctl, old node": {bin, old}} {

@@ -25,6 +25,9 @@ const Latest = V060
 // All returns the commits of the releases, oldest first.
 func All() []string { return []string{V010, V020, V030, V040, V050, V060} }
 
+// Older returns the releases before the last one, which only the long tier compares with.
+func Older() []string { return All()[:len(All())-1] }
+
 // Programs returns a folder with pushd, pushctl and keeper of a commit. Tests must not change the
 // folder. The test is skipped if the commit has not been built.
 func Programs(t testing.TB, commit string) string {

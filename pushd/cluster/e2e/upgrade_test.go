@@ -32,10 +32,6 @@ func TestUpgradeFromLastRelease(t *testing.T) {
 	rollFleet(t, testrelease.Latest, []int{0, 1, 0, 0, 2})
 }
 
-func TestUpgradeFromRelease050(t *testing.T) {
-	rollFleet(t, testrelease.V050, []int{0, 1, 0, 0, 2})
-}
-
 // rollFleet starts three nodes of a release, and checks every message while it switches the nodes in the
 // given order. Each switch upgrades a node to this build, or rolls an upgraded node back.
 func rollFleet(t *testing.T, release string, order []int) {
