@@ -46,7 +46,7 @@ func TestCommands(t *testing.T) {
 			steps = append(steps, readSteps(t, filepath.Join(filepath.Dir(path), sequel))...)
 		}
 		ran += len(steps)
-		t.Run(name, func(t *testing.T) { newTerminal(t).follow(page, steps) })
+		testlan.RunParallel(t, name, func(t *testing.T) { newTerminal(t).follow(page, steps) })
 	}
 	if len(later) > 0 {
 		t.Errorf("no page has run these commands: %v", later)
