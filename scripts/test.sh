@@ -15,6 +15,7 @@
 # ONLY limits integration and long to some folders or files, and TESTFLAGS adds flags of "go test".
 # If STRICT is set, a skipped test fails the run, unless .ci/skips lists it.
 # shellcheck disable=SC2046,SC2086 # Lists of packages and flags are split on purpose.
+# shellcheck disable=SC2030,SC2031 # Stages change their settings only in their own subshells.
 # shellcheck disable=SC2089,SC2090 # The go command reads the quotes in GOFLAGS.
 set -euf
 cd "$(dirname "$0")/.."
@@ -28,6 +29,7 @@ go mod download
 GOFLAGS="$(go env GOFLAGS) -trimpath '-toolexec=\"$PWD/scripts/go-tool.sh\"'"
 export GOFLAGS GOPROXY=off BIN="$PWD/bin" GORACE=atexit_sleep_ms=0 CGO_ENABLED=0
 go build -o "$work/" ./internal/testsupport/testplan ./internal/testsupport/testreport
+logic_packages=$("$work/testplan" packages logic)
 
 # gotest ARGUMENT... runs "go test", and records the results.
 priority=0 view=watch
@@ -57,8 +59,14 @@ quick() {
 	if grep -q ^clients/js/ "$work/changed"; then js; fi
 }
 
+# The stage "logic" runs the same tests, and reports their skips.
+race() {
+	(results=$work/race && gotest -race=true -p 2 -parallel 3 $logic_packages)
+	grep --line-buffered -v '"Action":"skip"' "$work/race" >>"$results"
+}
+
 e2e() {
-	tier "e2e -pushd/cluster -keeper -pushctl" -p 4 -parallel 3
+	tier "e2e -pushd/cluster -keeper -pushctl" -p 3 -parallel 3
 	tier "e2e pushctl" -parallel 4 # these tests starve and measure the processors, so nothing runs beside them
 }
 
@@ -87,15 +95,12 @@ run_stage() (
 		run_stage "${1%%+*}"
 		wait $!
 		;;
-	logic | race)
-		packages=$("$work/testplan" packages logic)
-		if [ $1 = race ]; then gotest -race=true -p 3 -parallel 3 $packages; else gotest -p 6 -parallel 6 $packages; fi
-		;;
+	logic) gotest -p 6 -parallel 6 $logic_packages ;;
 	smoke) gotest -count=1 -tags integration ./pushd/smoke ;;
 	integration) tier "integration -pushd/smoke ${ONLY:-}" -p 4 -parallel 4 ;;
-	fleet) tier "e2e pushd/cluster keeper" -p 1 -parallel 4 ;;
+	fleet) tier "e2e pushd/cluster keeper" -p 1 -parallel 7 ;;
 	long) tier "long ${ONLY:-}" -p 1 -parallel 1 -timeout 0 ;;
-	quick | e2e | js | kernels) $1 ;;
+	quick | race | e2e | js | kernels) $1 ;;
 	*) echo "scripts/test.sh: there is no stage $1; see the top of this file" >&2 && exit 2 ;;
 	esac
 	echo "== $1 took $(($(date +%s) - began)) s"

@@ -9,7 +9,7 @@
 // dead keepers, and end shortly before or after each timeout. During each fault, it changes bans, removals, last
 // values, member lists and acknowledgements through every node. The nodes must agree on them afterwards.
 //
-// Each test of a fleet runs in its own process and network namespace, four at a time, with priority over the
+// Each test of a fleet runs in its own process and network namespace, several at a time, with priority over the
 // machine's other work.
 package e2e
 
