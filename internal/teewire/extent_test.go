@@ -10,6 +10,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 )
 
 // rotated is a recording of several files, and their names.
@@ -29,6 +31,7 @@ func rotated(t *testing.T) (dir string, names []string, records int) {
 
 // A file whose head is cut off or damaged is left out, and all others are read.
 func TestFilesWithoutAHead(t *testing.T) {
+	testsize.SkipUnderRace(t)
 	dir, names, all := rotated(t)
 	whole := map[string][]byte{}
 	for _, n := range names {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 	"golang.org/x/sys/unix"
 )
 
@@ -243,6 +244,7 @@ func TestFilesCutOff(t *testing.T) {
 // TestFilesDamaged flips every byte of a file: records are those written, or
 // the place of what is missing is told, in the stream too.
 func TestFilesDamaged(t *testing.T) {
+	testsize.SkipUnderRace(t)
 	batches := story(6)
 	want := wordsOf(t, batches)
 	path := record(t, filepath.Join(t.TempDir(), "x.tee"), WriterOptions{}, batches)

@@ -4,6 +4,8 @@ import (
 	"math"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 )
 
 // moods is a machine: its noise lasts some seconds, its load swings, and now
@@ -52,7 +54,7 @@ func watched(seed uint64, times float64) string {
 
 func TestNoiseIsNoHarm(t *testing.T) {
 	ended := map[string]int{}
-	const runs = 120
+	runs := testsize.Pick(120, 20)
 	for seed := range uint64(runs) {
 		ended[watched(seed, 1)]++
 	}

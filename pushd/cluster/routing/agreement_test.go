@@ -3,6 +3,8 @@ package routing
 import (
 	"testing"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 )
 
 func (w *world) checkAgreed() {
@@ -33,7 +35,7 @@ func TestJoinNeedsNoStatusBetweenOldMembers(t *testing.T) {
 
 // One member loses its link to the new node, or drops that node, at any moment of the join.
 func TestInterruptedJoinHidesNoDifference(t *testing.T) {
-	for delay := time.Duration(0); delay < 120*time.Millisecond; delay += 10 * time.Millisecond {
+	for delay := time.Duration(0); delay < 120*time.Millisecond; delay += testsize.Pick[time.Duration](10, 40) * time.Millisecond {
 		for _, drops := range []bool{false, true} {
 			w := newWorld(t, 1, 16)
 			w.run(10 * time.Second)

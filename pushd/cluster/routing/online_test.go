@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 )
 
 type onlineEvent struct {
@@ -74,7 +76,7 @@ func TestOnlineEvents(t *testing.T) {
 
 // A back end that keeps the event with the highest order ends up with the truth.
 func TestOnlineEventsAfterFaults(t *testing.T) {
-	seeds := uint64(12)
+	seeds := testsize.Pick[uint64](12, 3)
 	for seed := range seeds {
 		w, at := newWorld(t, seed, 3+int(seed%4)*3), map[*simNode]map[string]bool{}
 		churn := func(steps int) {

@@ -67,7 +67,7 @@ func (w *world) fault(kind int) (end func()) {
 const faultKinds = 7
 
 func TestFaults(t *testing.T) {
-	seeds := uint64(16)
+	seeds := testsize.Pick[uint64](16, 3)
 	for seed := range seeds {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			w := newWorld(t, seed, []int{3, 14, 4, 5, 6, 8, 10, 30}[seed%8]) // above 10, changes are paced
@@ -154,7 +154,7 @@ func TestLargeFleet(t *testing.T) {
 }
 
 func TestPlannedMovesCostNoGap(t *testing.T) {
-	for seed := range uint64(5) {
+	for seed := range testsize.Pick[uint64](5, 2) {
 		w := newWorld(t, seed, 4+12*int(seed%2))
 		for _, n := range w.nodes {
 			n.latency = time.Duration(1+w.rand.IntN(60)) * time.Millisecond
@@ -354,7 +354,7 @@ func TestPresence(t *testing.T) {
 }
 
 func TestRoomsAgreeAfterFaults(t *testing.T) {
-	for seed := range uint64(10) {
+	for seed := range testsize.Pick[uint64](10, 2) {
 		w := newWorld(t, seed, 5+15*int(seed%2))
 		for range 6 {
 			end := w.fault(w.rand.IntN(faultKinds))

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/native"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
@@ -139,6 +140,7 @@ func appends(t *testing.T, c wire.Codec) {
 }
 
 func allocations(t *testing.T, c wire.Codec) {
+	testsize.SkipUnderRace(t)
 	dst := make([]byte, 0, 1024)
 	f := &wire.Frame{Seq: 123456, Pos: 42, Epoch: "k3x9", Tail: tail(200)}
 	_, _, json := native.Control(protocol.Hello{Conn: "3.1f20.2", Epoch: "k3x9", Pos: "k3x9-41"})
