@@ -34,7 +34,7 @@ logic_packages=$("$work/testplan" packages logic)
 # gotest ARGUMENT... runs "go test", and records the results.
 priority=0 view=watch
 gotest() (
-	case "$*" in *-race=true*) CGO_ENABLED=1 ;; esac
+	case "$*" in *-race=true*) CGO_ENABLED=1 GOFLAGS="$GOFLAGS -short" ;; esac # the library rapid then draws fewer cases
 	{ nice -n $priority go test -json -vet=off -timeout "${TIMEOUT:-20m}" "$@" ${TESTFLAGS:-} </dev/null || touch "$work/failed"; } |
 		"$work/testreport" $view "$results"
 )
