@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/textlist"
@@ -36,9 +37,17 @@ const (
 // NewList declares a list that is empty at first. item is what help calls one, such as
 // NETWORK; the error of read follows the item in a sentence.
 func NewList[T any](r *Registry, s Spec, item string, read func(string) (T, error)) *List[T] {
+	return newList(r, s, item, read, slices.Clone)
+}
+
+func newList[T any](r *Registry, s Spec, item string, read func(string) (T, error), split func(entries []string) []string) *List[T] {
 	h := &List[T]{}
 	h.list.Store(&list{text: listNone})
-	r.declare(&h.cell, &declared{spec: s, kind: kindEnum, values: []string{listNone, item + listMore}, read: func(words []string) (any, error) {
+	r.declare(&h.cell, &declared{spec: s, kind: kindEnum, values: []string{listNone, item + listMore}, read: func(entries []string) (any, error) {
+		words := split(entries)
+		if len(words) == 0 {
+			return nil, errors.New("is empty")
+		}
 		items := make([]T, len(words))
 		for i, w := range words {
 			var err error
@@ -49,6 +58,12 @@ func NewList[T any](r *Registry, s Spec, item string, read func(string) (T, erro
 		return items, nil
 	}})
 	return h
+}
+
+// NewWordList is NewList for items that never contain a comma or a blank, such as networks. An entry of an array may
+// therefore hold several items.
+func NewWordList[T any](r *Registry, s Spec, item string, read func(string) (T, error)) *List[T] {
+	return newList(r, s, item, read, textlist.Words)
 }
 
 func (k *declared) isList() bool {

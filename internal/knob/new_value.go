@@ -17,6 +17,9 @@ func CheckNewValue(knob, text string, known []string) error {
 	invalid := func(reason string) error {
 		return &Error{CodeSyntax, knob, fmt.Sprintf("%s: %.200q %s", BothNames(knob), text, reason)}
 	}
+	if err := textlist.CheckLength(text); err != nil {
+		return invalid(err.Error())
+	}
 	known = WithCurrentNames(known)
 	for _, item := range textlist.Split(spacedEquals.ReplaceAllString(text, "=")) {
 		name, _, assigns := strings.Cut(item, "=")

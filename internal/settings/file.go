@@ -67,8 +67,11 @@ func (l *loader[C]) checkFileLists(leaves map[string]any) {
 		if !k.Value.isList() {
 			continue
 		}
-		texts, _ := textsOf(leaves[k.Name]) // leaf has reported a value of the wrong type
-		err := textlist.Check(textlist.Join(texts))
+		texts, err := textsOf(leaves[k.Name])
+		if err != nil { // the key is absent, or leaf has reported the error
+			continue
+		}
+		err = textlist.Check(textlist.Join(texts))
 		if _, isString := leaves[k.Name].(string); isString {
 			err = textlist.CheckAtCommas(texts[0])
 		}
@@ -143,7 +146,7 @@ func (l *loader[C]) leaf(name string, v any, source string) {
 	}
 	for i := range l.Keys {
 		if k := &l.Keys[i]; k.Name == name && !k.FlagOnly {
-			if k.Value.isList() && !k.Value.literal && !isArray {
+			if k.Value.isList() && !isArray && (k.Value.literal == nil || !k.Value.literal(texts[0])) {
 				texts = textlist.SplitAtCommas(texts[0])
 			}
 			l.set(k, texts, source)
@@ -181,7 +184,19 @@ func flatten(into map[string]any, prefix string, tree map[string]any) {
 	}
 }
 
+// textsOf returns the texts of a value, or an error if it has the wrong type or is too long.
 func textsOf(v any) ([]string, error) {
+	texts, err := asTexts(v)
+	if err != nil {
+		return nil, err
+	}
+	if err := textlist.CheckLength(texts...); err != nil {
+		return nil, err
+	}
+	return texts, nil
+}
+
+func asTexts(v any) ([]string, error) {
 	switch v := v.(type) {
 	case string:
 		return []string{clean(v)}, nil

@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/redact"
+	"github.com/pushfleet/pushfleet/internal/textlist"
 )
 
 // Program is what one command line can be told. C is its configuration.
@@ -79,7 +80,7 @@ type Pairs[C any] struct {
 type World struct {
 	Getenv         func(string) string
 	Environ        []string          // NAME=VALUE, to find mistakes in variables
-	Warn           func(text string) // gets the mistakes in Environ
+	Warn           func(text string) // gets the likely mistakes that prevent no start
 	ReadFile       func(string) ([]byte, error)
 	Stdout, Stderr io.Writer
 	Version        string // printed by the command version
@@ -218,6 +219,7 @@ func (p *Program[C]) Understand(args []string, w World) (cfg C, ok bool, exit in
 		return cfg, false, ExitFine
 	}
 	problems, _ := errors.AsType[Problems](err)
+	p.warnOfCommas(&cfg, w)
 	unknown := p.checkEnvironment(w)
 	if p.Unknown != nil {
 		*p.Unknown(&cfg) = unknown
@@ -230,6 +232,18 @@ func (p *Program[C]) Understand(args []string, w World) (cfg C, ok bool, exit in
 		return cfg, false, ExitUsage
 	}
 	return cfg, true, ExitFine
+}
+
+func (p *Program[C]) warnOfCommas(cfg *C, w World) {
+	if p.Pairs == nil || w.Warn == nil {
+		return
+	}
+	pairs := p.Pairs.Map(cfg)
+	for _, name := range slices.Sorted(maps.Keys(pairs)) {
+		if warning := textlist.CommaWarning(name, pairs[name]); warning != "" {
+			w.Warn(warning)
+		}
+	}
 }
 
 func (p *Program[C]) report(w io.Writer, problems Problems) {

@@ -27,7 +27,7 @@ type Value[C any] struct {
 	set     func(c *C, texts []string) error
 	get     func(c *C) string
 	entries func(c *C) []string // nil unless the value is a list
-	literal bool                // see Literals
+	literal func(string) bool   // reports whether a string in a file is one entry; nil if it never is
 	toggle  bool                // as a flag it needs no argument
 }
 
@@ -150,7 +150,19 @@ func List[C any](field func(*C) *[]string) Value[C] {
 // Literals is a List of texts that may contain commas, such as paths and URLs. A string in a file is one entry.
 func Literals[C any](field func(*C) *[]string) Value[C] {
 	v := List(field)
-	v.literal = true
+	v.literal = func(string) bool { return true }
+	return v
+}
+
+// Names is a List that may hold distinguished names, such as CN=push,O=Shop. A string in a file is one entry if its
+// first part has an equals sign.
+func Names[C any](field func(*C) *[]string) Value[C] {
+	v := List(field)
+	v.literal = func(text string) bool {
+		first, _, _ := strings.Cut(text, ",")
+		_, isArray := textlist.Array(text)
+		return !isArray && strings.Contains(first, "=")
+	}
 	return v
 }
 

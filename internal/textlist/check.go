@@ -57,15 +57,47 @@ func FindComment(list string) string {
 // "news:,*". Earlier releases accepted such lists, and stored commas in place of their blanks.
 func SeemsMisread(list string) bool { return storedMistake.MatchString(list) }
 
+// BytesMax limits the value of a setting, because the other checks take half a second for each megabyte.
+const BytesMax = 1 << 20
+
+// CheckLength refuses a value whose parts exceed BytesMax together. The error is a predicate whose subject is the value.
+func CheckLength(parts ...string) error {
+	size := 0
+	for _, part := range parts {
+		size += len(part)
+	}
+	if size > BytesMax {
+		return fmt.Errorf("has %d bytes, but a value may have at most 1 MiB: shorten it", size)
+	}
+	return nil
+}
+
+// CommaWarning returns a warning if an array has an entry that releases up to 0.5.0 split at its commas, or "".
+// Networks are still split.
+func CommaWarning(name, list string) string {
+	entries, _ := Array(list)
+	for _, entry := range entries {
+		first, _, hasComma := strings.Cut(entry, ",")
+		_, notNetwork := netlist.ParseNetwork(strings.TrimSpace(first))
+		if hasComma && notNetwork != nil {
+			return fmt.Sprintf("%s: %.200q is one entry, although it contains a comma; if you mean several, quote each of them separately", name, entry)
+		}
+	}
+	return ""
+}
+
 // Check returns an error if Split would find entries that the writer of a new list may not have meant. The error is a
 // predicate whose subject is the list.
 func Check(list string) error {
+	if err := CheckLength(list); err != nil {
+		return err
+	}
 	if _, isArray := Array(list); !isArray {
 		if err := checkWords(list); err != nil {
 			return err
 		}
 	}
-	for _, entry := range Split(list) {
+	for _, entry := range Words(Split(list)) {
 		if err := netlist.CheckMapped(entry); err != nil {
 			return fmt.Errorf("contains %q, which %w", entry, err)
 		}

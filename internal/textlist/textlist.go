@@ -20,6 +20,11 @@ func Split(text string) []string {
 	return strings.FieldsFunc(text, isSeparator)
 }
 
+// Words splits each entry of a list at its commas and white space.
+func Words(entries []string) []string {
+	return strings.FieldsFunc(strings.Join(entries, ","), isSeparator)
+}
+
 // SplitAtCommas is Split for sources in which a blank has always been part of an entry, such as a TOML string.
 func SplitAtCommas(text string) []string {
 	if entries, ok := Array(text); ok {

@@ -56,7 +56,7 @@ func clientKeys() []key {
 		{Name: "auth.jwt.audience", Flag: "auth-jwt-audience", Group: groupAuth, Arg: "NAME", Help: `value that the "aud" claim of a token must have`,
 			Value: settings.Text(func(c *Config) *string { return &c.JWT.Audience })},
 		{Name: "auth.jwt.audiences", Flag: "auth-jwt-audiences", Group: groupAuth, Arg: "NAME", Help: `additional values that are accepted in the "aud" claim`,
-			Value: settings.List(func(c *Config) *[]string { return &c.JWT.Audiences })},
+			Value: settings.Names(func(c *Config) *[]string { return &c.JWT.Audiences })},
 		{Name: "auth.jwt.claims", Flag: "auth-jwt-claims", Group: groupAuth, Arg: "NAME=CLAIM", Help: `read the claim NAME ("sub", "groups", "binds", "logins" or "sid") from another claim, which may be nested, as in "binds=app_metadata.channels". If CLAIM is empty, as in "groups=", the claim is ignored`,
 			Value: settings.Literals(func(c *Config) *[]string { return &c.JWT.Claims })},
 		{Name: "auth.jwt.issuer", Flag: "auth-jwt-issuer", Group: groupAuth, Arg: "NAME", Help: `value that the "iss" claim of a token must have`,

@@ -5,10 +5,13 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/configitem"
+	"github.com/pushfleet/pushfleet/internal/textlist"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/control/converge"
 	"github.com/pushfleet/pushfleet/pushd/control/distributed"
@@ -54,7 +57,13 @@ func (c *Checker) LocalKnob(name, value string) error {
 
 // Warnings describes the effects of a change that an operator may not expect.
 func (c *Checker) Warnings(values map[string]string) []string {
-	return append(c.Settings.Warnings(c.Items, values), c.Items.CutOffs(values)...)
+	all := append(c.Settings.Warnings(c.Items, values), c.Items.CutOffs(values)...)
+	for _, name := range slices.Sorted(maps.Keys(values)) {
+		if warning := textlist.CommaWarning(name, values[name]); warning != "" {
+			all = append(all, warning)
+		}
+	}
+	return all
 }
 
 // knobs refuses a retention limit that is not for the whole fleet, or would delete too much. If the loss cannot be
