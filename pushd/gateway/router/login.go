@@ -130,21 +130,22 @@ func (r *Router) relink(l Link, h push.Handle, next Link) {
 	s.mu.Unlock()
 }
 
-// Drop forgets a connection that has ended. Its list is empty afterwards.
-func (r *Router) Drop(h push.Handle, head Link) {
+// Drop forgets a connection that has ended. It returns false if a login in the list is not that connection's.
+func (r *Router) Drop(h push.Handle, head Link) (found bool) {
 	for head != 0 {
 		s := &r.shards[head.shard()]
 		s.mu.Lock()
 		e, ok := s.at(head, h)
 		if !ok {
 			s.mu.Unlock()
-			return
+			return false
 		}
 		next := *e.next
 		s.end(head, e.user)
 		s.mu.Unlock()
 		head = next
 	}
+	return true
 }
 
 func (r *Router) end(l Link) {

@@ -17,13 +17,13 @@ import (
 
 // Inherited is what a Table has taken over and not begun to serve.
 type Inherited struct {
-	sockets map[netip.AddrPort]int
-	drops   uint64
-	high    uint32          // first slot that was never used
-	lost    map[uint32]bool // slots of those who cannot stay
-	adopted int             // sockets that were received
-	Conns   int             // whom it has taken over
-	Lost    int             // of them, who cannot stay: this build does not know all of their state
+	sockets     map[netip.AddrPort]int
+	drops       uint64
+	generations []uint64        // of all slots that were ever used
+	lost        map[uint32]bool // slots of those who cannot stay
+	adopted     int             // sockets that were received
+	Conns       int             // whom it has taken over
+	Lost        int             // of them, who cannot stay: this build does not know all of their state
 }
 
 // TakeOver reads what HandOver has told. Nothing is said to anybody yet. Call it on
@@ -38,7 +38,7 @@ func (t *Table) TakeOver(link *handover.Link, in *slab.Incoming) (*Inherited, er
 
 func (t *Table) readConnections(link *handover.Link, in *slab.Incoming) (*Inherited, error) {
 	t.conns.NowMS = reactor.MS(t.node.Clock.Now())
-	h := &Inherited{sockets: map[netip.AddrPort]int{}, lost: map[uint32]bool{}, high: 1} // slot 0 is none
+	h := &Inherited{sockets: map[netip.AddrPort]int{}, lost: map[uint32]bool{}}
 	var c handover.Conn
 	for {
 		k, record, err := link.Next()
@@ -133,10 +133,10 @@ func (t *Table) takeOverLoop(h *Inherited, record []byte) error {
 	if err := stats.ReadCounts(loop.Totals, t.conns.Totals.Each); err != nil {
 		return err
 	}
-	if err := t.conns.SetGenerations(loop.Generations); err != nil {
-		return err
+	if len(loop.Generations) >= t.conns.Capacity() {
+		return fmt.Errorf("cannot restore %d connections on a loop: the old process had a higher open-file limit; raise the limit and upgrade again", len(loop.Generations))
 	}
-	h.high = uint32(len(loop.Generations)) + 1
+	h.generations = loop.Generations
 	h.drops = loop.ListenDrops
 	t.loop.AcceptErrors = loop.AcceptErrors
 	t.instruments.Meter.TakeOver(&loop)
@@ -202,7 +202,7 @@ func (t *Table) takeOverDeadline(record []byte) error {
 
 // inherit counts what has come.
 func (t *Table) inherit(h *Inherited) {
-	t.conns.FinishTakeOver(h.high)
+	t.conns.FinishTakeOver(h.generations)
 	t.instruments.Meter.ContinueRates()
 	h.Conns, h.Lost = t.Live(), len(h.lost)
 }

@@ -1,6 +1,7 @@
 package session_test
 
 import (
+	"errors"
 	"net"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
@@ -76,5 +78,38 @@ func TestFailedTakeOverIsReportedAtOnce(t *testing.T) {
 	predecessor.Patience(time.Minute)
 	if _, _, err := predecessor.Reply(); err == nil || !strings.Contains(err.Error(), "invalid record") {
 		t.Errorf("the predecessor learns: %v", err)
+	}
+}
+
+// The loop's record has the final generations, but arrives before the last changes to the connections.
+func TestConnectionThatEndsDuringAnUpgradeLeavesNoLogin(t *testing.T) {
+	r := sessiontest.New(t)
+	predecessor, link, err := handover.Pair()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer predecessor.Close()
+	defer link.Close()
+	socket, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer unix.Close(socket[0])
+	defer unix.Close(socket[1])
+	copied := handover.Conn{Slot: 1, Parts: handover.Parts{ConnGen: 1, ConnPort: 1}, State: uint8(conn.StateOpen), Proto: uint8(push.ProtoStream),
+		Socket: true, Peer: net.IPv6loopback, Users: []string{"ann"}}
+	var gone handover.Enc
+	gone.Uint(1, 1)
+	err = errors.Join(
+		predecessor.Say(handover.KindConn, handover.Encode(&copied), socket[0]),
+		predecessor.Say(handover.KindLoop, handover.Encode(&handover.Loop{Generations: []uint64{2}})),
+		predecessor.Say(handover.KindGone, gone),
+		predecessor.Say(handover.KindEnd, nil))
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.Do(func() { _, err = r.Table.TakeOver(link, nil) })
+	if logins := r.Node.Router.Sessions("ann"); err != nil || len(logins) > 0 {
+		t.Errorf("got the logins %v and the error %v, want none", logins, err)
 	}
 }

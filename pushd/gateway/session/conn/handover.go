@@ -129,19 +129,13 @@ func (r *Records) Generations() []uint64 {
 	return gens
 }
 
-// SetGenerations restores the result of Generations.
-func (r *Records) SetGenerations(gens []uint64) error {
-	if len(gens) >= len(r.conns) {
-		return fmt.Errorf("cannot restore %d connections on a loop: the old process had a higher open-file limit; raise the limit and upgrade again", len(gens))
-	}
-	for i, gen := range gens {
+// FinishTakeOver restores the result of Generations, and makes the unused slots available to Open. It must follow the
+// last change, because an outdated copy of a connection needs its own generation to leave the router.
+func (r *Records) FinishTakeOver(generations []uint64) {
+	for i, gen := range generations {
 		r.conns[i+1].gen = uint16(gen)
 	}
-	return nil
-}
-
-// FinishTakeOver makes the unused slots below high available to Open.
-func (r *Records) FinishTakeOver(high uint32) {
+	high := uint32(len(generations)) + 1 // slot 0 is none
 	r.slots.Resume(high, func(slot uint32) bool { return r.Cols.Ident[slot]&0xff != uint32(StateFree) })
 	r.Cols.Used.Store(high)
 }

@@ -254,7 +254,10 @@ func (m *Set) Leave(slot uint32, c *conn.Conn) {
 	m.attendAll(slot, c, false)
 	m.rooms.Leave(slot, "")
 	m.positions.Leave(slot, c)
-	m.node.Router.Drop(m.conns.Handle(slot), c.Users)
+	found := m.node.Router.Drop(m.conns.Handle(slot), c.Users)
+	if !found {
+		m.loop.Log.Error("a closed connection was not among the logins, so its user may wrongly count as online; restart the node, and report this fault", "conn", m.conns.Handle(slot).String())
+	}
 	c.Users = 0
 	delete(m.grants, slot)
 	delete(m.binds, slot)

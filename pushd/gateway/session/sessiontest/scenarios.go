@@ -151,7 +151,7 @@ func (r *Rig) Stuck(user string) (c *Raw, n int) {
 
 // Grow lengthens the table by n free slots, as if that many clients had connected and left.
 func (r *Rig) Grow(n int) {
-	r.Do(func() { r.Conns.FinishTakeOver(r.Conns.High() + uint32(n)) })
+	r.Do(func() { r.Conns.FinishTakeOver(append(r.Conns.Generations(), make([]uint64, n)...)) })
 }
 
 // State returns what the input and output would hand over for a connection. Call it on the loop.
