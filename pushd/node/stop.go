@@ -14,6 +14,7 @@ import (
 )
 
 // Stop closes all connections gracefully, spread over drain.window. It returns when they are gone or ctx is done.
+// If other nodes can take the clients, the node accepts connections until its load balancer has had time to notice.
 func (n *Node) Stop(ctx context.Context) error {
 	if n.hasLeft() {
 		return n.stopAfterUpgrade(ctx)
@@ -50,11 +51,15 @@ func (n *Node) shutDown(ctx context.Context) error {
 	}
 	n.log.Info("draining", "connections", open, "window", window.Round(time.Millisecond).String())
 	n.journal.Note(timeline.Event{Kind: timeline.KindNode, Text: "stopping", Detail: units.Plural(open, "connection")})
-	if n.fleet == nil || !n.fleet.Takes() {
+	alone := n.fleet == nil || !n.fleet.Takes()
+	if alone {
 		n.shared.Router.End()
 	}
 	n.releaseOwned(ctx)
 	n.nodeInfo.Gather(ctx)
+	if !alone {
+		window = n.drainer.BeforeStop(ctx, window)
+	}
 	n.loops.Drain(ctx, window, conns.UsableCores())
 	n.leaveFleet(ctx)
 	n.tuner.Close()

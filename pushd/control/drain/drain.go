@@ -44,11 +44,12 @@ func New(c Config) *Drainer { return &Drainer{c: c} }
 // order is one drain. Only asked changes, under the mutex.
 type order struct {
 	pushdapi.DrainOrder
-	begin time.Time
-	of    int64
-	asked int64
-	stop  context.CancelFunc
-	ended chan struct{}
+	notice func() time.Duration // how long a client has to leave
+	begin  time.Time
+	of     int64
+	asked  int64
+	stop   context.CancelFunc
+	ended  chan struct{}
 }
 
 // interval is how often some clients are asked to leave. If a loop was late, at most a second's worth is made up
@@ -75,7 +76,7 @@ func (d *Drainer) start(by string, o pushdapi.DrainOrder) pushdapi.Drain {
 	if !again {
 		o.Rate = cmp.Or(o.Rate, pushdapi.DrainRate)
 		ctx, stop := context.WithCancel(context.Background())
-		d.order = &order{DrainOrder: o, begin: time.Now(), of: d.c.Clients(), stop: stop, ended: make(chan struct{})}
+		d.order = &order{DrainOrder: o, notice: d.c.Notice.Get, begin: time.Now(), of: d.c.Clients(), stop: stop, ended: make(chan struct{})}
 		if o.Connections > 0 {
 			d.order.of = min(o.Connections, d.order.of)
 		}
@@ -169,7 +170,7 @@ func (d *Drainer) run(ctx context.Context, o *order) {
 	tick := time.NewTicker(interval)
 	defer tick.Stop()
 	for last, due, first := time.Now(), 1.0, 0; ; first++ {
-		asked := d.askToLeave(ctx, first, d.share(o, int(due)))
+		asked := d.askToLeave(ctx, first, d.share(o, int(due)), o.notice())
 		due -= float64(asked)
 		d.mu.Lock()
 		o.asked += int64(asked)
@@ -202,8 +203,8 @@ func (d *Drainer) share(o *order, due int) int {
 }
 
 // askToLeave asks up to due clients, spread over the loops from the index first.
-func (d *Drainer) askToLeave(ctx context.Context, first, due int) (asked int) {
-	notice, loops := d.c.Notice.Get(), d.c.Loops.All
+func (d *Drainer) askToLeave(ctx context.Context, first, due int, notice time.Duration) (asked int) {
+	loops := d.c.Loops.All
 	for i := range len(loops) {
 		left := len(loops) - i
 		share := (due - asked + left - 1) / left

@@ -49,5 +49,6 @@ func (t *Table) SendAway(n int, notice time.Duration) (asked int) {
 func (t *Table) sayDrain(slot uint32, c *conn.Conn, after time.Duration) {
 	urls := t.node.Fleet.Dispatch.Away(t.node.Router.First(t.conns.Handle(slot), c.Users))
 	t.out.Event(slot, c, protocol.Drain{After: after, URLs: urls})
+	c.Clear(conn.FlagKeep) // a poll may end before the goodbye, and the next one must choose a node again
 	t.conns.Due(slot, conn.DueGoodbye, after)
 }
