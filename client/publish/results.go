@@ -71,6 +71,8 @@ func (p *Publisher) apply(a lineResult, m *message) error {
 		return errors.New("the node is shutting down or cannot store the message") // no recipient gets it twice
 	case a.Pending > 0 && m.store:
 		return errors.New("the store has not confirmed the message")
+	case a.Dropped["unreachable"] > 0 && !m.again && len(p.nodes) > 1: // only once, because the fault may be a third node's
+		return errors.New("the node does not reach the rest of the fleet")
 	default:
 		r := arrived(a.Result, m.again)
 		// A duplicate says nothing about the first message with its ID.

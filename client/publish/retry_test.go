@@ -36,3 +36,19 @@ func TestWhichResponsesAreRetried(t *testing.T) {
 	f("normal", response{200, `{"line":1,"pending":1}`}, 0)
 	f("stored", response{404, `{"code":"FST_ERR_NOT_FOUND","error":"Not Found"}`}, 1)
 }
+
+func TestUnreachableIsTriedAtOneOtherNode(t *testing.T) {
+	cutOff, delivered := response{200, `{"line":1,"dropped":{"unreachable":1}}`}, response{200, `{"line":1,"delivered":1}`}
+	f := func(nodes []string, responses script, wantDelivered bool) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			got, err := New(nodes, Options{Transport: &responses}).Send(t.Context(), Message{User: "ann"})
+			if err != nil || (got.Delivered == 1) != wantDelivered || len(responses) > 0 {
+				t.Errorf("%v: got %+v, %v, with %d responses left", nodes, got, err, len(responses))
+			}
+		})
+	}
+	f([]string{"http://a", "http://b"}, script{cutOff, delivered}, true)
+	f([]string{"http://a", "http://b"}, script{cutOff, cutOff}, false)
+	f([]string{"http://a"}, script{cutOff}, false)
+}

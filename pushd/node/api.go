@@ -27,12 +27,13 @@ func (n *Node) buildAPI() {
 	n.ports.Servers = private.New(n.shared.Meters.Traffic, n.log)
 	n.ports.OnHandshake = backEnds.Handshake
 	n.ports.OnSlow = backEnds.Slow
+	n.ports.Unready = n.unready.Load
 	n.ports.Uploads = httpconn.NewUploads(max(n.shared.Messages.Max()/8, 4<<20))
 	n.ports.Direct = func(path string) bool {
 		return path == "/v1/send" || path == "/v1/broadcast" || path == "/v1/publish" || backend.IsTrigger(path)
 	}
 	if n.cfg.API.OnClientPort {
-		n.public = public.New(public.Config{Native: n.api, Tokens: n.bearers, Signed: n.pusher.api.Wrap, Ready: n.readiness, Traffic: n.shared.Meters.Traffic, Log: n.log})
+		n.public = public.New(public.Config{Native: n.api, Tokens: n.bearers, Signed: n.pusher.api.Wrap, Ready: n.readiness, Unready: n.unready.Load, Traffic: n.shared.Meters.Traffic, Log: n.log})
 		n.shared.Bridge = &bridge.Bridge{Server: n.public}
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"runtime"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/build"
@@ -119,6 +120,8 @@ type Node struct {
 	checker  *selfprobe.Checker
 	grants   selfprobe.Grants
 	assessor *assess.Assessor
+
+	unready atomic.Bool // the last result of readiness, which is too slow for each publish
 }
 
 // Name is what the fleet calls the node.

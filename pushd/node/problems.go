@@ -9,6 +9,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushd/control/credentials"
+	"github.com/pushfleet/pushfleet/pushd/control/lifecycle"
 	"github.com/pushfleet/pushfleet/pushd/control/tune"
 )
 
@@ -47,6 +48,12 @@ func (n *Node) problems() (all []pushdapi.Problem) {
 
 // readiness returns why the node should get no new connections, or nil.
 func (n *Node) readiness() error {
+	err := n.whyNotReady()
+	n.unready.Store(err != nil && n.life.Phase() != lifecycle.Starting)
+	return err
+}
+
+func (n *Node) whyNotReady() error {
 	if err := n.Ready(); err != nil {
 		return err
 	}

@@ -32,6 +32,7 @@ func (n *Node) sample(ctx context.Context, s *figures.Sample) {
 		s.Auth.ProxiedSeconds = time.Duration(n.shared.Clock.Now() - at).Seconds()
 	}
 	s.Problems = n.problems()
+	_ = n.readiness() // keeps n.unready current without health checks
 	s.Settings, s.ProcessSeconds = n.knobs.settings, s.Mono.Seconds()
 	if n.drainer.All() {
 		s.DrainedSeconds = n.drainer.Draining().Seconds

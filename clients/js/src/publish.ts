@@ -208,6 +208,8 @@ class Sender {
   #apply(message: Waiting, { code, error, ...result }: Answer): string | undefined {
     if (result.dropped?.["store"] ?? result.dropped?.["draining"]) return "the node is shutting down or cannot store the message"; // no recipient gets it twice
     if (message.store && result.pending) return "the store has not confirmed the message";
+    // Only once, because the fault may be that of a third node.
+    if (result.dropped?.["unreachable"] && !message.again && this.nodes.length > 1) return "the node does not reach the rest of the fleet";
     this.#settle(message, code ? failure(code, String(error)) : markNotStored(arrived(result, message.again), message));
     return undefined;
   }

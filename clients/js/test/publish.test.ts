@@ -160,3 +160,17 @@ test("results must belong to their messages", async () => {
   await f([a, c], "ok mismatch mismatch");
   await f([a, refusal, { done: true, error: "the body ended early" }], "ok ok ok"); // two lines had become one
 });
+
+test("a message that does not reach the fleet is tried at one other node", async () => {
+  const asked = async (nodes: string[]): Promise<string[]> => {
+    const hosts: string[] = [];
+    const fetch: typeof globalThis.fetch = url => {
+      hosts.push(new URL(url as string).host);
+      return Promise.resolve(new Response('{"line":1,"dropped":{"unreachable":1}}\n'));
+    };
+    assert.deepEqual(await publisher(nodes, { fetch }).send({ user: "ann", data: 1 }), { delivered: 0, dropped: { unreachable: 1 } });
+    return hosts;
+  };
+  assert.deepEqual(await asked(["http://a", "http://b", "http://c"]), ["a", "b"]);
+  assert.deepEqual(await asked(["http://a"]), ["a"]);
+});

@@ -135,9 +135,13 @@ func (c *conn) answer(size int, began time.Time) bool {
 	w.more = len(c.unread) > size
 	w.late = c.pipeline.Refuses(w.now, size, w.more, c.backlog)
 	body := c.unread[h.size:size:size]
-	if h.repeat == nil || c.server.give.Load() != nil || c.server.closing() || !h.repeat(w.now, body) {
+	last := !w.more && c.server.unready() // the requests that have arrived get their responses first
+	if h.repeat == nil || last || c.server.give.Load() != nil || c.server.closing() || !h.repeat(w.now, body) {
 		h.repeat = nil
 		c.finishDeferred()
+		if last {
+			w.header.Set("Connection", "close")
+		}
 		var in io.Reader = busyBody{}
 		if !w.late {
 			w.request, in = body, bytes.NewReader(body)

@@ -234,3 +234,18 @@ func TestSlowTransferThatMakesProgress(t *testing.T) {
 		}
 	})
 }
+
+func TestUnreadyServerClosesAfterEachResponse(t *testing.T) {
+	for _, direct := range []bool{true, false} {
+		synctest.Test(t, func(inner *testing.T) {
+			t := &pathTest{T: inner, direct: direct}
+			p := t.server(t.publish)
+			p.Unready = func() bool { return true }
+			began := time.Now()
+			response, _ := io.ReadAll(t.dial(p, post))
+			if !strings.Contains(string(response), "Connection: close") || t.published.Load() != 1 || time.Since(began) > time.Second {
+				t.Errorf("direct %t: closed after %v, with %q", direct, time.Since(began), response)
+			}
+		})
+	}
+}

@@ -27,6 +27,9 @@ type Server struct {
 	OnSlow func(peer net.Addr, reason string)
 	// Uploads, if set before Serve, limits the memory of large POST requests to the direct paths.
 	Uploads *Uploads
+	// Unready, if set before Serve, reports whether connections must end after each response, so that a load balancer
+	// can choose another node. It is called for each request.
+	Unready func() bool
 
 	http    *http.Server
 	handler http.Handler // the original Handler
@@ -72,6 +75,9 @@ func (p *Server) serveLoan(w http.ResponseWriter, r *http.Request) {
 	if l.hasEncoding && (l.hasLength || !r.ProtoAtLeast(1, 1)) {
 		w.Header().Set("Connection", "close")
 		l.last = true
+	}
+	if p.unready() {
+		w.Header().Set("Connection", "close")
 	}
 	ctx := r.Context()
 	if !readOnly(r) {
@@ -158,6 +164,8 @@ func (p *Server) Shutdown(ctx context.Context) {
 	p.each(func(c *conn) { c.socket.Close() })
 	p.http.Close()
 }
+
+func (p *Server) unready() bool { return p.Unready != nil && p.Unready() }
 
 func (p *Server) closing() bool {
 	select {

@@ -32,6 +32,8 @@ type Servers struct {
 	OnSlow func(peer net.Addr, reason string)
 	// Uploads is described at httpconn.Server. All listeners share it.
 	Uploads *httpconn.Uploads
+	// Unready is described at httpconn.Server. It does not apply to the unix socket. Set it before listening.
+	Unready func() bool
 
 	log     *slog.Logger
 	traffic *traffic.Meter
@@ -76,6 +78,9 @@ func (p *Servers) serve(name, asked string, l net.Listener, secure *tls.Config, 
 	callers.OnHandshake = p.OnHandshake
 	callers.OnSlow = p.OnSlow
 	callers.Uploads = p.Uploads
+	if name != Admin {
+		callers.Unready = p.Unready
+	}
 	closed := make(chan struct{})
 	p.open[name] = &socket{l, asked, callers, closed}
 	p.running.Go(func() { // ended by Close or Leave

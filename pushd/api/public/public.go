@@ -35,6 +35,7 @@ type Config struct {
 	Tokens  *access.Book
 	Signed  func(next http.Handler) http.Handler // adds the routes below /apps/, which check their own signatures
 	Ready   func() error
+	Unready func() bool // see httpconn.Server
 	Traffic *traffic.Meter
 	Log     *slog.Logger
 }
@@ -60,6 +61,7 @@ func New(c Config) *Server {
 		BaseContext: func(net.Listener) context.Context { return traffic.With(context.Background(), c.Traffic) },
 		ErrorLog:    slog.NewLogLogger(c.Log.Handler(), slog.LevelDebug),
 	}, nil)
+	s.requests.Unready = c.Unready
 	return s
 }
 
