@@ -130,8 +130,8 @@ type Ask struct {
 	KnowsRestore bool
 	// Uncounted keeps the read from counting as a delivery attempt.
 	Uncounted bool
-	// Others is the number of the user's other connections on this node, which may have resumed from the same position.
-	Others int
+	// Device is a hash of what the node knows about the client. It tells most of a user's devices apart.
+	Device uint32
 	// Came is Last at the time when a client without a position connected. The client gets the
 	// messages after it even if another client has acknowledged them.
 	Came uint64

@@ -35,7 +35,8 @@ type Cursor struct {
 type Stuck struct {
 	Seq    uint64 `json:"seq"`
 	Tries  int64  `json:"tries"`
-	Parked bool   `json:"parked,omitempty"`
+	At     int64  `json:"at,omitempty"`     // ms since 1970 of the last attempt that counted
+	Device uint32 `json:"device,omitempty"` // of that attempt; see store.Ask
 }
 
 // over returns c as the replacement of old. Every reconnect acknowledges its position, so only a cursor that has

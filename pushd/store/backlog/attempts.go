@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/acks"
@@ -66,23 +67,31 @@ func (r *Reader) loadStuck(ctx context.Context, requests []*request) {
 	}
 }
 
+// resumeInterval is the time within which further resumes count as the same delivery attempt. They come from a user's
+// tabs, from page changes or from a poor network, and say nothing about the message.
+const resumeInterval = 5 * time.Second
+
 // countResume records a delivery attempt for the first message after a client's position, and parks it after
-// inbox.tries_max. The client has handled all earlier messages, so the later ones are not to blame. The user's
-// acknowledgement does not move, because their other devices may be able to handle the message.
+// inbox.tries_max. The client has handled all earlier messages, so the later ones are not to blame. The user's other
+// devices may be able to handle the message, so only this client skips it, and the count starts again.
 func (r *Reader) countResume(q *request) {
 	got, cursor := q.got, *q.resumed
-	first, stuck := &got.Messages[0], &cursor.Stuck
-	if stuck.Seq != first.Seq {
-		*stuck = acks.Stuck{Seq: first.Seq}
+	first, now := &got.Messages[0], r.now()
+	previous := cursor.Stuck
+	if previous.Seq != first.Seq {
+		previous = acks.Stuck{}
 	}
-	stuck.Tries++
-	if !stuck.Parked && stuck.Tries > r.client.Knobs.Tries.Get()+int64(q.Others) {
-		stuck.Parked = true
+	if now.Sub(time.UnixMilli(previous.At)).Abs() < resumeInterval {
+		return
+	}
+	cursor.Stuck = acks.Stuck{Seq: first.Seq, Tries: previous.Tries + 1, At: now.UnixMilli(), Device: q.Device}
+	if cursor.Stuck.Tries > r.client.Knobs.Tries.Get() && q.Device == previous.Device {
+		cursor.Stuck.Tries = 0
 		r.config.Parked(q.To, first)
 		atomic.AddUint64(&r.count.totals.Parked, 1)
+		got.Messages = got.Messages[1:]
+		got.From = first.Seq
+		got.Parked = 1
 	}
 	r.cursors.Set(q.To, cursor)
-	if stuck.Parked {
-		got.Messages, got.From, got.Parked = got.Messages[1:], first.Seq, 1
-	}
 }

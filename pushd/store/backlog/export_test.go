@@ -3,6 +3,7 @@ package backlog
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -72,3 +73,8 @@ func (r *Reader) FillHeap() (pauses *int) {
 	r.cache.Store(c)
 	return pauses
 }
+
+const ResumeInterval = resumeInterval
+
+// SetClock must be called before the first read.
+func (r *Reader) SetClock(now func() time.Time) { r.now = now }

@@ -52,6 +52,7 @@ type Reader struct {
 	log     *msglog.Log
 	cursors *acks.Table
 	config  Config
+	now     func() time.Time
 
 	queue chan queuedAsk
 	polls chan *jetstream.StreamInfo // see CountExpired
@@ -78,7 +79,7 @@ type counters struct {
 
 // New returns a Reader.
 func New(client *streams.Client, log *msglog.Log, cursors *acks.Table, config Config) *Reader {
-	return &Reader{client: client, log: log, cursors: cursors, config: config, heap: heapGuard{heap: runtimeHeap, collect: collectBlocks},
+	return &Reader{client: client, log: log, cursors: cursors, config: config, now: time.Now, heap: heapGuard{heap: runtimeHeap, collect: collectBlocks},
 		queue: make(chan queuedAsk, queuedMax), polls: make(chan *jetstream.StreamInfo, 1)}
 }
 

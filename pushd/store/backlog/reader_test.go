@@ -41,10 +41,14 @@ func TestMessageThatBlocksAResumingClientIsParked(t *testing.T) {
 	for _, data := range []string{"good", "bad", "later"} {
 		x.Store("alice", "", data)
 	}
+	now := time.Now()
+	x.Backlog.SetClock(func() time.Time { return now })
 	all := x.Fetch("alice", -1).Messages
+	pause, device := backlog.ResumeInterval, uint32(1)
 	f := func(gap bool, want ...string) {
 		t.Helper()
-		got := x.Fetch("alice", int64(all[0].Seq))
+		now = now.Add(pause)
+		got := x.Backlog.Serve(t.Context(), store.Ask{To: "alice", After: all[0].Seq, First: true, Device: device})[0]
 		x.Acks.Ack("alice", all[0].Seq) // as every reconnect does
 		x.Expect(got, want...)
 		if got.Missed != gap || (got.Parked > 0) != gap {
@@ -59,8 +63,18 @@ func TestMessageThatBlocksAResumingClientIsParked(t *testing.T) {
 		f(false, "bad", "later")
 		x.Acks.FlushAcks(t.Context())
 	}
+	pause = 100 * time.Millisecond
+	for range 12 { // Quick resumes are one attempt.
+		f(false, "bad", "later")
+	}
+	pause = backlog.ResumeInterval
+	device = 2 // Another device does not pay for the attempts of the first.
+	f(false, "bad", "later")
+	device = 1
+	f(false, "bad", "later")
 	f(true, "later")
-	f(true, "later")
+	device = 2
+	f(false, "bad", "later")
 	if n := x.Figures().Parked; n != 1 {
 		t.Errorf("%d messages count as parked, want 1", n)
 	}

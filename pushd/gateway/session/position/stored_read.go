@@ -127,7 +127,7 @@ func (r *backlog) fetch(slot uint32, c *conn.Conn, b *mailbox) {
 		}
 	}
 	if q.First && !q.Floor && q.To != "" {
-		q.Others = max(0, len(r.node.Router.Sessions(store.UserOf(q.To)))-1)
+		q.Device = uint32(store.Hash(r.conns.PeerOf(c).Addr().AppendTo([]byte(r.conns.Client(slot).Name))))
 	}
 	if r.store.Inbox.Read(q) {
 		b.Sent()
