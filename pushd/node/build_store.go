@@ -31,7 +31,7 @@ func (n *Node) buildStore() {
 		Uptime: func() time.Duration { return n.figures.Mono(time.Now()) },
 		Hooks: manager.Hooks{
 			Events: store.Events{Settled: n.publish.Stored, Arrived: n.publish.Arrived, Followed: n.loops.Follow},
-			Wrote:  n.stored.Wrote, Parked: n.stored.Parked, Acked: n.stored.Acked, Evicted: n.stored.Evicted, Joined: n.publish.Joined,
+			Wrote:  n.stored.Wrote, Parked: n.stored.Parked, Acked: n.stored.Acked, WantsAcks: n.events.WantsAcks, Evicted: n.stored.Evicted, Joined: n.publish.Joined,
 			Found:     func() { n.loops.Each((*session.Table).MailCame) },
 			Rewound:   func(to uint64) { n.loops.Each(func(t *session.Table) { t.RewindMail(to) }) },
 			Restored:  func() { n.loops.Each((*session.Table).RefetchMail) },

@@ -141,6 +141,9 @@ func (s *Feeds) Uplink() func(users []string, conn string, data, ref []byte) (st
 	}
 }
 
+// WantsAcks reports whether a user's acknowledgements go to a back end.
+func (s *Feeds) WantsAcks(user string) bool { return s.Of(user) != nil }
+
 // Acked reports a user's acknowledgement to their feed.
 func (s *Feeds) Acked(user string, seq uint64) {
 	if f := s.Of(user); f != nil {

@@ -74,14 +74,16 @@ var errWritesFail = errors.New("the store is not accepting acknowledgements")
 type Table struct {
 	client   *streams.Client
 	log      Log
-	acked    func(user string, seq uint64)
+	reports  Reports
+	recent   recentMessages
 	wake     chan struct{}
 	failures atomic.Int64 // consecutive rounds of writing
 
 	mu         sync.Mutex
 	dirty      map[string]Cursor      // by user, until the store has confirmed the change
 	waiters    map[string][]ackWaiter // by user; the callers of ConfirmAck limit their number
-	unreported map[string]uint64      // the acknowledgements in dirty that acked has not got yet
+	unreported map[string]span        // the acknowledgements in dirty that have not been reported yet
+	checks     map[*check]bool
 	closed     bool
 }
 
@@ -92,11 +94,10 @@ type ackWaiter struct {
 	done  func(error)
 }
 
-// New returns a Table, which writes while Run runs. It calls acked when the store has confirmed an acknowledgement.
-// acked must not wait or call the Table.
-func New(client *streams.Client, log Log, acked func(user string, seq uint64)) *Table {
-	return &Table{client: client, log: log, acked: acked, wake: make(chan struct{}, 1),
-		unreported: map[string]uint64{}, dirty: map[string]Cursor{}, waiters: map[string][]ackWaiter{}}
+// New returns a Table, which writes while Run runs.
+func New(client *streams.Client, log Log, reports Reports) *Table {
+	return &Table{client: client, log: log, reports: reports, checks: map[*check]bool{}, wake: make(chan struct{}, 1),
+		unreported: map[string]span{}, dirty: map[string]Cursor{}, waiters: map[string][]ackWaiter{}}
 }
 
 // Ack notes that a user has had all messages up to seq.
@@ -167,7 +168,7 @@ func (t *Table) ForgetAfter(seq uint64) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	maps.DeleteFunc(t.dirty, func(_ string, at Cursor) bool { return at.Seq > seq })
-	maps.DeleteFunc(t.unreported, func(user string, _ uint64) bool { return t.dirty[user].Seq == 0 })
+	maps.DeleteFunc(t.unreported, func(user string, _ span) bool { return t.dirty[user].Seq == 0 })
 }
 
 // Forget drops the unwritten cursors of a user.

@@ -132,3 +132,31 @@ func TestManyAcksShareTheirReads(t *testing.T) {
 		t.Errorf("%d requests for %d acknowledgements", n, users)
 	}
 }
+
+func TestAckIsReportedOnlyIfItCoversAMessage(t *testing.T) {
+	reported := make(chan uint64, 10)
+	x := inboxtest.OpenWith(t, inboxtest.NewServer(t), func(c *inboxtest.Config) {
+		c.Acked = func(_ string, seq uint64) { reported <- seq }
+	})
+	f := func(ack func(string, uint64), seq uint64, want bool) {
+		t.Helper()
+		ack("ann", seq)
+		x.Await("the report", func() bool {
+			x.Acks.FlushAcks(t.Context())
+			return len(x.Acks.PendingAcks()) == 0
+		})
+		if got := len(reported) > 0 && <-reported == seq; got != want {
+			t.Errorf("reported %t, want %t", got, want)
+		}
+	}
+	foreign := func() uint64 { return x.Store("bob", "", "1").Seq }
+	f(x.Ack, foreign(), false)
+	before := foreign()
+	x.Store("ann", "", "1")
+	f(x.Ack, before, false)
+	after := foreign()
+	f(x.Ack, after, true)
+	f(x.Ack, after, false)
+	f(x.Acks.Inherit, after, true)
+	f(x.Ack, foreign(), false)
+}

@@ -131,6 +131,9 @@ func (t *Table) swap(ctx context.Context, users []string, stored map[string]reco
 				return nil, err
 			}
 		}
+		if covered || old.Seq <= to.Seq {
+			t.noteStored(user, old.Cursor)
+		}
 		if covered {
 			t.written(user, to)
 			continue

@@ -57,11 +57,12 @@ type Config struct {
 	Refetch func() // all connections must read from the store again, after a restore or damage
 	Wrote   func(data []byte, result store.WriteResult)
 
-	// See acks.New and backlog.Config.
-	Acked   func(user string, seq uint64)
-	Parked  func(user string, m *store.Message)
-	Evicted func(user string)
-	Belongs func(user string) bool
+	// See acks.Reports and backlog.Config.
+	Acked     func(user string, seq uint64)
+	WantsAcks func(user string) bool
+	Parked    func(user string, m *store.Message)
+	Evicted   func(user string)
+	Belongs   func(user string) bool
 	// CountsExpired reports whether this is the one node that counts the messages which the store deletes.
 	CountsExpired func() bool
 }
@@ -142,11 +143,11 @@ func assemble(c Config, gateway bool) (*Inbox, error) {
 	}
 	b := &Inbox{Client: client, config: c}
 	b.Provisioner = provision.New(client, c.Provision)
-	b.Log = msglog.New(client, b.Provisioner, msglog.Config{Arrived: c.Events.Arrived, From: c.From, Since: c.Since, Losses: c.Losses,
+	b.Log = msglog.New(client, b.Provisioner, msglog.Config{Arrived: b.arrived, From: c.From, Since: c.Since, Losses: c.Losses,
 		Rewound: b.rewound, Restored: b.restored, Damaged: c.Refetch, Polled: b.polled, Read: b.read})
 	c.Copy.ErasedAfter = b.erasedAfter
 	b.Copy = readcopy.New(client, b.Log, c.Copy, c.otherStoreNodes)
-	b.Acks = acks.New(client, b.Log, c.Acked)
+	b.Acks = acks.New(client, b.Log, acks.Reports{Acked: c.Acked, Wanted: c.WantsAcks, Read: func(a store.Ask) bool { return b.Backlog.Read(a) }})
 	b.Backlog = backlog.New(client, b.Log, b.Acks, backlog.Config{Parked: c.Parked, Evicted: c.Evicted, Belongs: c.Belongs,
 		OtherStoreNodes: c.otherStoreNodes, Copy: b.Copy})
 	b.Reminders = reminder.NewRecords(client, b.Acks, c.Belongs)
@@ -177,6 +178,11 @@ func (b *Inbox) Start() error {
 func (b *Inbox) Close() {
 	b.stop()
 	b.tasks.Wait()
+}
+
+func (b *Inbox) arrived(m *store.Message) {
+	b.Acks.NoteMessage(m)
+	b.config.Events.Arrived(m)
 }
 
 func (b *Inbox) read(after uint64, subject string, m *store.Message, storedAt time.Time) {

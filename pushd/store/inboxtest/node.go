@@ -105,6 +105,7 @@ func Defaults(t testing.TB, conn *nats.Conn, knobs ...string) inbox.Config {
 		Rewound:       func(uint64) {},
 		Refetch:       func() {},
 		Wrote:         func([]byte, store.WriteResult) {},
+		WantsAcks:     func(string) bool { return true },
 		Acked:         func(string, uint64) {},
 		Parked:        func(string, *store.Message) {},
 		Evicted:       func(string) {},

@@ -27,7 +27,7 @@ func (r *Manager) InheritAck(user string, seq uint64) {
 	r.inherited.mu.Lock()
 	defer r.inherited.mu.Unlock()
 	if b := r.now.Load(); b != nil {
-		b.Ack(user, seq)
+		b.Acks.Inherit(user, seq)
 		return
 	}
 	if r.inherited.byUser == nil {
@@ -41,7 +41,7 @@ func (r *Manager) activate(b *inbox.Inbox) {
 	r.inherited.mu.Lock()
 	defer r.inherited.mu.Unlock()
 	for user, seq := range r.inherited.byUser {
-		b.Ack(user, seq)
+		b.Acks.Inherit(user, seq)
 	}
 	r.inherited.byUser = nil
 	r.now.Store(b)

@@ -55,6 +55,7 @@ type Hooks struct {
 	Rewound   func(to uint64)
 	Restored  func()                        // inbox.Config.Refetch
 	Acked     func(user string, seq uint64) // the store has a user's acknowledgement of their own messages
+	WantsAcks func(user string) bool        // see acks.Reports
 	Found     func()                        // the node has learned that the fleet has a store
 	Unacked   reminder.Notify
 	Webhooks  func() bool           // the node has a back end for events
@@ -177,7 +178,7 @@ func (r *Manager) open(ctx context.Context, e engine.Shard, storeNode bool, read
 			Generation: r.generation},
 		Copy: readCopy, Events: hooks.Events, Node: r.c.Node.NodeName, Peers: r.peers(e), Reaches: r.c.Member.Reaches, Joined: hooks.Joined,
 		From: r.last.Load(), Since: r.since, Losses: &r.losses, Rewound: hooks.Rewound, Refetch: hooks.Restored, Wrote: hooks.Wrote,
-		Acked: r.reportAck, Parked: hooks.Parked, Evicted: hooks.Evicted, Belongs: r.c.Belongs, CountsExpired: func() bool { return r.firstStore(e) },
+		Acked: r.reportAck, WantsAcks: hooks.WantsAcks, Parked: hooks.Parked, Evicted: hooks.Evicted, Belongs: r.c.Belongs, CountsExpired: func() bool { return r.firstStore(e) },
 	})
 	if err == nil {
 		err = b.Start()
