@@ -11,8 +11,16 @@ import (
 // ID is the number of a partition. It needs only 16 bits, but maps are faster with 32-bit keys.
 type ID uint32
 
-// Everyone stands for broadcasts. It has no owner.
+// Everyone stands for broadcasts. No gateway follows it, so its messages go to all gateways.
 const Everyone ID = Count
+
+// Ordering returns the partition whose owner orders the messages of p. That is p itself, except for Everyone.
+func (p ID) Ordering() ID {
+	if p == Everyone {
+		return 0
+	}
+	return p
+}
 
 // Name is the hash of a user or group; 0 is everyone. Two names with one hash only share their
 // routing: a gateway compares the whole name before it delivers.

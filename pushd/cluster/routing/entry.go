@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
@@ -131,7 +130,7 @@ func (en *entry) forward(p *publication, messages []Message) {
 			continue
 		}
 		id := m.To.Partition()
-		m.rerouted = id != partition.Everyone && (m.rerouted || en.previous.wasAbandoned(id) || !allLive && en.routes.homeOf(id).state.Down())
+		m.rerouted = m.rerouted || en.previous.wasAbandoned(id) || !allLive && en.routes.homeOf(id).state.Down()
 		if m.needsOneOrder() {
 			en.gateway.followArrivedNow()
 		}

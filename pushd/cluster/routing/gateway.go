@@ -28,6 +28,8 @@ type gateway struct {
 	detours     map[partition.ID]lastArrival   // of messages that may have gone around the owner of a later recall
 
 	gaps
+
+	broadcastCuts lastArrival // see cutsOf
 }
 
 // lastArrival describes the last records of some kind. The zero value stands for none.
@@ -55,7 +57,7 @@ func (gw *gateway) isDetour(id partition.ID, from *peer) bool {
 	if from != gw.routes.ownerOf(id) {
 		return true
 	}
-	if int(id) >= len(gw.routes.owners) {
+	if int(id.Ordering()) >= len(gw.routes.owners) {
 		return false
 	}
 	home := gw.routes.homeOf(id).state
@@ -360,7 +362,7 @@ func (gw *gateway) onDeliver(from *peer, b *Batch) {
 	for i, m := range b.Messages {
 		if seen.covers(&m) {
 			// A client that has moved here since the first copy may lack the message, but the others must not get it twice.
-			if s := gw.local[m.To.Partition()]; s != nil && seen.precedes(&m, s.cuts) {
+			if cuts := gw.cutsOf(m.To); cuts != nil && seen.precedes(&m, *cuts) {
 				missed.addName(m.To, now)
 			}
 			t.skipped = append(t.skipped, skipped{i, gw.resultOfRepeat(&m)})
@@ -380,9 +382,20 @@ func (gw *gateway) onDeliver(from *peer, b *Batch) {
 }
 
 func (gw *gateway) noteCut(name partition.Name, owner *peer) {
-	if s := gw.local[name.Partition()]; s != nil {
-		s.cuts = s.cuts.with(owner, gw.host.Now())
+	if cuts := gw.cutsOf(name); cuts != nil {
+		*cuts = cuts.with(owner, gw.host.Now())
 	}
+}
+
+// cutsOf returns the cuts of the recalls in a name's partition, or nil if this node has no receiver there.
+func (gw *gateway) cutsOf(name partition.Name) *lastArrival {
+	if name == 0 {
+		return &gw.broadcastCuts
+	}
+	if s := gw.local[name.Partition()]; s != nil {
+		return &s.cuts
+	}
+	return nil
 }
 
 // laneOf gives the partitions of each owner a lane. A delivery in lane 0 separates the deliveries before a

@@ -12,7 +12,8 @@ type greeting struct {
 	unmet      bool          // it may still rely on the subscriptions of this node's previous process
 	upgradedAt time.Duration // when its successor process responded
 
-	announcesSharing bool // it runs release 0.5.0 or later; see sharing
+	announcesSharing   bool // it runs release 0.5.0 or later; see sharing
+	broadcastsDirectly bool // it runs release 0.6.0 or earlier, whose broadcasts pass through no owner
 
 	firstHello, helloSent, helloReceived uint64 // serials
 }
@@ -27,6 +28,7 @@ type hello struct {
 
 	announcesSharing bool
 	shared           []byte // a partition.Set
+	ordersBroadcasts bool
 }
 
 func readHello(r *reader, now time.Duration) hello {
@@ -41,6 +43,7 @@ func readHello(r *reader, now time.Duration) hello {
 	if h.announcesSharing {
 		h.shared = r.Bytes()
 	}
+	h.ordersBroadcasts = r.More() && r.Bool()
 	return h
 }
 
@@ -57,6 +60,7 @@ func (n *Node) greet(p *peer) {
 	w.time(p.outage.downAt, now)
 	w.bool(p.outnumbered)
 	w.bytes(n.sharing.ownBytes())
+	w.bool(true) // ordersBroadcasts
 	n.send(p, w, true)
 	n.statuses.greet(p)
 	p.outage, p.outnumbered = outage{}, false
@@ -85,6 +89,7 @@ func (n *Node) onHello(from *peer, r *reader) {
 	}
 	from.current, from.previous = h.current, !h.current
 	from.announcesSharing = h.announcesSharing
+	from.broadcastsDirectly = !h.ordersBroadcasts
 	n.sharing.merge(h.shared)
 	n.losses.markOutdated(from, h.outage)
 	from.outdated = outage{}

@@ -129,6 +129,8 @@ func (n *Node) classify(p *peer) {
 	n.live.put(p.slot, !p.state.Left() && !p.state.Down())
 	n.revision++
 	n.previous.noteRelease(p)
+	n.directBroadcasters.put(p.slot, p.broadcastsDirectly)
+	n.unorderedBroadcasts.Store(n.directBroadcasters.intersects(n.live))
 	n.routes.markStale()
 	n.host.Wake()
 }

@@ -72,6 +72,7 @@ const (
 	flagRerouted
 	flagEverywhere
 	flagDrained
+	flagReroutedBroadcast // releases up to 0.6.0 cannot handle flagRerouted on a broadcast
 
 	floorShift = 5 // the bits from here on are 1 + the distance from the floor to the message's number
 )
@@ -117,7 +118,9 @@ func (b *Batch) appendRecord(w writer, kind byte, which []int) []byte {
 		if m.ID != 0 && kind == kindPublish {
 			flags |= flagID
 		}
-		if m.rerouted {
+		if m.rerouted && m.To == 0 {
+			flags |= flagReroutedBroadcast
+		} else if m.rerouted {
 			flags |= flagRerouted
 		}
 		if m.Everywhere {
@@ -141,7 +144,7 @@ func readBatch(kind byte, r *reader) Batch {
 	size := min(r.size, batchBytes)
 	for r.More() {
 		flags := r.Uint()
-		m := Message{number: r.Uint(), To: r.name(), rerouted: flags&flagRerouted != 0, Everywhere: flags&flagEverywhere != 0}
+		m := Message{number: r.Uint(), To: r.name(), rerouted: flags&(flagRerouted|flagReroutedBroadcast) != 0, Everywhere: flags&flagEverywhere != 0}
 		if flags&flagID != 0 {
 			m.ID = r.Fixed64()
 		}

@@ -10,12 +10,12 @@ import "time"
 func (ps *peers) orderWait() time.Duration { return ps.host.Limits().Silence / 3 }
 
 // needsOneOrder is false after an owner's failure, which has delayed the message enough.
-func (m *Message) needsOneOrder() bool { return m.To != 0 && !m.To.IsUser() && !m.rerouted }
+func (m *Message) needsOneOrder() bool { return !m.To.IsUser() && !m.rerouted }
 
 func (ow *owner) awaitsOldOwner(f *fanOut) bool {
 	for i := range f.batch.Messages {
 		if m := &f.batch.Messages[i]; m.needsOneOrder() {
-			p := ow.part(m.To.Partition())
+			p := ow.part(m.To.Partition().Ordering())
 			if p != nil && p.openedAt != 0 && !p.settled(ow.live) && ow.expectsFollowers(p) {
 				return true
 			}

@@ -3,6 +3,7 @@ package routing
 import (
 	"cmp"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/view"
@@ -82,6 +83,9 @@ type peers struct {
 	expected   bool          // see ExpectMembers
 	expecting  bool          // members are expected, but there are none
 	expectedBy time.Duration // while expecting, logins wait for the members until then
+
+	directBroadcasters  set         // see greeting.broadcastsDirectly
+	unorderedBroadcasts atomic.Bool // one of them is reachable
 }
 
 func (ps *peers) nextSerial() uint64 {

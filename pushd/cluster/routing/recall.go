@@ -12,7 +12,7 @@ import (
 // Recall fetches a user's replay buffer from the gateway that a client comes from. The request
 // passes through the user's owner, which puts it at one point in the order of the user's messages:
 // the old gateway has all messages before that point, and the new gateway gets all after it.
-// For a group, it asks the gateways about their logs in the same way.
+// For a group or for everyone, it asks the gateways about their logs in the same way.
 type Recall struct {
 	Name  partition.Name // subscribed by this node
 	Epoch string         // of the client's position
@@ -144,7 +144,7 @@ func (ow *owner) onRecall(from *peer, r *reader) {
 		answer.Results[0] = max(answer.Results[0], to)
 	}
 	check := func() {
-		if !ow.part(name.Partition()).settled(ow.live) || from != ow.self && from.Link.Full() || ow.bypassesOwner(name) {
+		if !ow.part(name.Partition().Ordering()).settled(ow.live) || from != ow.self && from.Link.Full() || ow.bypassesOwner(name) {
 			worsen(recallRetry)
 		}
 	}

@@ -103,22 +103,18 @@ func (rt *routes) assignAmong(members []bool) partition.Table {
 
 // ownerOf takes this node for the owner in a region that only other nodes know yet.
 func (rt *routes) ownerOf(id partition.ID) *peer {
+	id = id.Ordering()
 	if int(id) >= len(rt.owners) {
 		return rt.self
 	}
 	return rt.bySlot[rt.owners[id]]
 }
 
-// firstHop is the owner of a message's target. The entry node sends a broadcast out itself.
-func (rt *routes) firstHop(m *Message) *peer {
-	if m.To == 0 {
-		return rt.self
-	}
-	return rt.ownerOf(m.To.Partition())
-}
+// firstHop is the owner of a message's target.
+func (rt *routes) firstHop(m *Message) *peer { return rt.ownerOf(m.To.Partition()) }
 
 func (rt *routes) homeOf(id partition.ID) *peer {
-	return rt.sorted[rt.residents.owner(rt.table, id, nil)]
+	return rt.sorted[rt.residents.owner(rt.table, id.Ordering(), nil)]
 }
 
 func (rt *routes) homes() func(partition.Name) string {
@@ -140,6 +136,7 @@ func (rt *routes) ownedBy(p *peer) (ids []partition.ID) {
 }
 
 func (rt *routes) moveOf(id partition.ID) *move {
+	id = id.Ordering()
 	if int(id) >= len(rt.moving) {
 		return nil
 	}
