@@ -103,9 +103,9 @@ func (b *batch) gapToGroup(group []byte) {
 }
 
 func (b *batch) toLoops(route router.Route, msg slab.Ref) (n int) {
-	it := reactor.Item{Kind: reactor.KindAll, Msg: msg, Pos: route.Place}
+	it := reactor.Item{Kind: reactor.KindAll, H: reactor.ToGroup(route.Group, uint32(route.Tag)), Msg: msg, Pos: route.Place}
 	if !route.Everyone {
-		it.Kind, it.H = reactor.KindGroup, reactor.ToGroup(route.Group, uint32(route.Tag))
+		it.Kind = reactor.KindGroup
 	}
 	for loop := range b.items {
 		if route.On.Has(loop) {

@@ -44,8 +44,10 @@ func (b *relayBatch) add(body []byte, from routing.Source) message.Outcome {
 		return message.Routed
 	}
 	msg, dropped := b.encode(s, user, age)
-	if dropped == push.DropMemory && user == nil && len(s.Group.Val) > 0 { // the other gateways have logged it
-		b.p.Router.Logs.Interrupt(s.Group.Val)
+	if dropped == push.DropMemory && user == nil { // the other gateways have logged it
+		if log := b.p.Router.Logs.Of(s.Group.Val); log != nil {
+			log.Interrupt()
+		}
 	}
 	if dropped != push.DropNone {
 		return message.Routed

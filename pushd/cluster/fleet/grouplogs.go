@@ -27,6 +27,9 @@ func (f *Fleet) AskLogs(group, from string, query []byte, cut func(), done func(
 	return true
 }
 
+// OrdersBroadcasts is described at routing.Node.
+func (f *Fleet) OrdersBroadcasts() bool { return !f.linked.Load() || f.core.OrdersBroadcasts() }
+
 // LossDelay is described at grouplog.Peers.
 func (f *Fleet) LossDelay() time.Duration { return f.Knobs.Silence.Get() + routing.TickEvery }
 
@@ -61,6 +64,9 @@ func (f *Fleet) takeLog(offer []byte, done func()) bool {
 		case fieldOldest:
 			oldest = grouplog.Position(r.Uint)
 		}
+	}
+	if len(offer) == 0 { // the log had no positions
+		return false
 	}
 	log := f.router.HoldLog(group)
 	if log != nil {

@@ -18,6 +18,7 @@ const (
 	fieldOldest   // in an offer: the first position of a group's log
 	fieldFollowed // release 0.4.0 names each followed group
 	fieldFollower
+	fieldResumesBroadcasts
 )
 
 // Fields of the response: the last group messages that the gateway has seen, and the records of router.WriteSnapshot.
@@ -62,6 +63,9 @@ func (f *Fleet) bestBuffer(q *replay.Request, buffers [][]byte, last []routing.G
 		best.Release()
 		best = m
 		for i, g := range last { // such a message may have been on its way to the other gateway
+			if i == 0 && q.ResumesBroadcasts {
+				continue
+			}
 			if g.At != 0 && i >= len(seen) || i < len(seen) && g.Differs(seen[i]) {
 				m.NoteFanOut(f.now() - g.At)
 			}
@@ -139,6 +143,9 @@ func encodeQuery(q *replay.Request) []byte {
 	if q.Follower {
 		e.Uint(fieldFollower, 1)
 	}
+	if q.ResumesBroadcasts {
+		e.Uint(fieldResumesBroadcasts, 1)
+	}
 	if q.Poll {
 		e.Uint(fieldPoll, 1)
 	}
@@ -161,6 +168,8 @@ func decodeQuery(query []byte) (q replay.Request) {
 			q.Groups = append(q.Groups, r.Text())
 		case fieldFollowed, fieldFollower:
 			q.Follower = true
+		case fieldResumesBroadcasts:
+			q.ResumesBroadcasts = true
 		case fieldPoll:
 			q.Poll = true
 		case fieldGiven:

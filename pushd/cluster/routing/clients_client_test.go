@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -20,6 +21,9 @@ type client struct {
 	member     string // a group of its token
 	subscribed string // a group that it resumes from a position
 	followed   string // a group that its user follows
+
+	positions map[string]string // of broadcasts and assigned groups; nil if the client does not send ?gpos=
+	stale     map[string]bool   // like outdated, for positions
 
 	pos, groupPos string
 	outdated      bool        // a later message or gap than groupPos had no position
@@ -46,12 +50,19 @@ func (cl *client) connect(g *gateway) {
 	if cl.subscribed != "" {
 		request += "&subscribe=" + cl.subscribed + "@" + cl.groupPos
 	}
+	var unpositioned []testdelivery.Name
+	for _, group := range slices.Sorted(maps.Keys(cl.positions)) {
+		request += "&gpos=" + group + "@" + cl.positions[group]
+		if cl.positions[group] == "" || cl.stale[group] {
+			unpositioned = append(unpositioned, recordName(true, group))
+		}
+	}
 	fds := must(unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0))
 	must(unix.Write(fds[0], []byte(request+" HTTP/1.1\r\nHost: simulated\r\n\r\n")))
 	c := &connection{client: cl, gateway: g, fd: fds[0]}
-	c.record = testdelivery.Connection{Node: g.process.Index(), To: testdelivery.Never, Resumed: cl.pos != ""}
+	c.record = testdelivery.Connection{Node: g.process.Index(), To: testdelivery.Never, Resumed: cl.pos != "", Unpositioned: unpositioned}
 	if cl.subscribed != "" && (cl.groupPos == "" || cl.outdated) {
-		c.record.Unpositioned = []testdelivery.Name{recordName(true, cl.subscribed)}
+		c.record.Unpositioned = append(unpositioned, recordName(true, cl.subscribed))
 	}
 	cl.current = c
 	g.connections = append(g.connections, c)
@@ -105,8 +116,8 @@ func (c *connection) read() {
 func (c *connection) take(line []byte) {
 	cl, w := c.client, c.gateway.w
 	var frame struct {
-		Type, Pos, Gpos, Group string
-		Data                   int
+		Type, Pos, Gpos, Group, User string
+		Data                         int
 	}
 	if err := json.Unmarshal(line, &frame); err != nil {
 		w.Problem("invalid frame: %s", line)
@@ -121,6 +132,14 @@ func (c *connection) take(line []byte) {
 	}
 	if frame.Group == cl.subscribed && frame.Group != "" || frame.Type == "gap" {
 		cl.outdated = frame.Gpos == ""
+	}
+	for group := range cl.positions {
+		if group == frame.Group && (frame.Gpos != "" || frame.Type == "position") {
+			cl.positions[group] = frame.Gpos
+		}
+		if group == frame.Group && frame.User == "" && (frame.Type == "" || frame.Type == "position") || frame.Type == "gap" {
+			cl.stale[group] = frame.Gpos == "" || frame.Type == "gap"
+		}
 	}
 	event := testdelivery.Frame{At: w.Now(), Message: frame.Data, Gap: frame.Type == "gap"}
 	switch frame.Type {
@@ -152,6 +171,9 @@ func (cl *client) record() testdelivery.Client {
 	}
 	if cl.subscribed != "" {
 		r.Replayed = append(r.Replayed, recordName(true, cl.subscribed))
+	}
+	for group := range cl.positions {
+		r.Replayed = append(r.Replayed, recordName(true, group))
 	}
 	for _, c := range cl.history {
 		r.Connections = append(r.Connections, *c)

@@ -25,6 +25,21 @@ func TestSimulatedClients(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { routing.CheckWorkload(t, workloads()) })
 }
 
+// The same clients also resume broadcasts and the groups that are assigned to them.
+func TestSimulatedClientsWithAllPositions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		plain := workloads()
+		routing.CheckWorkload(t, func(c *routing.SimCluster) routing.SimWorkload {
+			w := plain(c).(*workload)
+			for _, cl := range w.clients {
+				cl.positions = map[string]string{"": "", cl.member + cl.followed: ""}
+				cl.stale = map[string]bool{}
+			}
+			return w
+		})
+	})
+}
+
 func TestSimulatedClientScripts(t *testing.T) {
 	files, _ := filepath.Glob("testdata/clients/*.txt")
 	if len(files) == 0 {
@@ -130,6 +145,8 @@ func (w *workload) Act() {
 		w.After(w.upTo(50*time.Millisecond), func() { w.connect(cl, w.pick()) })
 	case n < 20 && cl.current != nil:
 		cl.current.leave(0)
+	case n < 30 && cl.positions != nil:
+		w.publish(g, true, "")
 	case n < 50:
 		w.send(g, false, cl.user)
 	case n < 70:
@@ -163,13 +180,19 @@ const (
 )
 
 func (w *workload) send(g *gateway, group bool, to string) {
-	if to == "" {
-		return
+	if to != "" {
+		w.publish(g, group, to)
 	}
+}
+
+// publish sends a broadcast if the name is empty.
+func (w *workload) publish(g *gateway, group bool, to string) {
 	g.process.Send(partition.NameOf(group, []byte(to)), func(number int) []byte {
 		w.trace("message %d to %s through node %d", number, to, g.process.Index())
 		var body handover.Enc
-		body.Text(map[bool]int{false: fieldUser, true: fieldGroup}[group], to)
+		if to != "" {
+			body.Text(map[bool]int{false: fieldUser, true: fieldGroup}[group], to)
+		}
 		body.Text(fieldData, fmt.Sprint(number))
 		body.Uint(fieldMark, 1<<32+uint64(number))
 		return body

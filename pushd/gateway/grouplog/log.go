@@ -228,3 +228,17 @@ func (l *Log) Walk(loop int, tag Tag) Walk {
 	l.walked[loop] = w.Index
 	return w
 }
+
+// Skip is Walk for a loop that has no receivers.
+func (l *Log) Skip(loop int, tag Tag) {
+	for _, msg := range l.Walk(loop, tag).Earlier {
+		l.set.Messages.Release(msg)
+	}
+}
+
+// Interrupt notes that this node lacks a message of the log.
+func (l *Log) Interrupt() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.interrupt()
+}

@@ -27,6 +27,9 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
+// Broadcasts is the name of the log of the messages to everyone. Once it is open, it lasts as long as the node.
+const Broadcasts = ""
+
 // Config is what New needs.
 type Config struct {
 	Loops       int
@@ -135,9 +138,7 @@ func (s *Set) Interrupt(group []byte) {
 	}
 	for _, l := range logs {
 		if l != nil {
-			l.mu.Lock()
-			l.interrupt()
-			l.mu.Unlock()
+			l.Interrupt()
 		}
 	}
 }

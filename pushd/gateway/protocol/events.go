@@ -17,10 +17,11 @@ type Hello struct {
 	Pos         string
 	// Subscribed says for each subscription of the request whether its group was joined. It is nil if
 	// the request has none, and empty if the connection was refused.
-	Subscribed []bool
-	Refused    map[string][]int // indexes into Subscribed, by error code
-	User       string           // for a client that cannot read its token
-	Incomplete bool             // the connection has yet to join the groups that its user follows
+	Subscribed   []bool
+	Refused      map[string][]int // indexes into Subscribed, by error code
+	User         string           // for a client that cannot read its token
+	Incomplete   bool             // the connection has yet to join the groups that its user follows
+	AllPositions bool             // the node has accepted ?gpos=
 }
 
 // Dropped says that Count of the frames From to To were dropped from the queue.

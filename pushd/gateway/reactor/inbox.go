@@ -27,7 +27,7 @@ type Item struct {
 	Kind    uint8
 }
 
-// ToGroup is the H of a KindGroup item: the group's index, and the message's tag in the group's log.
+// ToGroup is the H of a KindGroup or KindAll item: the group's index or 0, and the message's tag in its log.
 func ToGroup(idx, tag uint32) push.Handle { return push.Handle(tag)<<32 | push.Handle(idx) }
 
 // Group returns the arguments of ToGroup.

@@ -11,6 +11,7 @@ type absence struct {
 
 	remote bool   // the client was on another node
 	sentAt uint32 // the last fan-out on that node
+	lostAt uint32 // the last gap for all clients of that node
 }
 
 func (b Buffer) isIdle() bool { return b.shard.idle.contains(b.index) }
@@ -73,7 +74,7 @@ func (b Buffer) endAbsence(q *Resume, wasIdle bool) {
 		b.shorten(&q.absence, q.After)
 	}
 	if wasIdle && ambiguous {
-		b.noteArrival(login, q.Groups)
+		b.noteArrival(login, q)
 	}
 }
 

@@ -12,7 +12,7 @@ const buckets = 1024
 
 // Activity records the fan-outs of a node: its broadcasts and its messages to groups.
 //
-// A fan-out is not replayed, unless the client has a position in the group's log. Instead, a returning client gets
+// A fan-out is not replayed, unless the client has a position in its log. Instead, a returning client gets
 // a gap if there was a fan-out while it may have been disconnected. The clock decides that for a broken connection.
 // A polling client is disconnected for less than a clock tick, so fan-outs are also numbered.
 //
@@ -177,9 +177,9 @@ func latest(a, b uint32) uint32 {
 }
 
 // last returns the time and number of the last broadcast or message to one of the groups.
-// See lastOf for left, and lastBroadcast for receivedAt.
-func (a *Activity) last(groups []string, left, receivedAt uint32) (at uint32, number uint64) {
-	at, number = a.lastBroadcast(receivedAt), a.buckets[0].number.Load()
+// See lastOf for left, and lastToAll for resumesBroadcasts and receivedAt.
+func (a *Activity) last(groups []string, resumesBroadcasts bool, left, receivedAt uint32) (at uint32, number uint64) {
+	at, number = a.lastToAll(receivedAt, resumesBroadcasts)
 	for _, group := range groups {
 		groupAt, groupNumber := a.lastOf(group, left)
 		at = latest(at, groupAt)
@@ -194,7 +194,7 @@ func (a *Activity) Missed(q *Resume, timeout uint32) bool {
 	away := &q.absence
 	at, number := away.sentAt, away.polled
 	if !away.remote {
-		at, number = a.last(q.Groups, away.since, away.receivedAt)
+		at, number = a.last(q.Groups, q.ResumesBroadcasts, away.since, away.receivedAt)
 	}
 	if away.arrival.covers(at, number) {
 		return false

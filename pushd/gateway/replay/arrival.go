@@ -21,8 +21,8 @@ func (a arrival) covers(at uint32, number uint64) bool {
 }
 
 // noteArrival records a login, and makes sure that its client gets a position that no earlier client has.
-func (b Buffer) noteArrival(a arrival, groups []string) {
-	at, number := b.shard.pool.config.Activity.last(groups, b.idleAt, 0)
+func (b Buffer) noteArrival(a arrival, q *Resume) {
+	at, number := b.shard.pool.config.Activity.last(q.Groups, q.ResumesBroadcasts, b.idleAt, 0)
 	previous := b.shard.arrivals[b.index]
 	if at == 0 || previous.covers(at, number) && a.at-previous.at < arrivalEvery {
 		return

@@ -99,6 +99,7 @@ func (r *snapshotRecord) Append(e *handover.Enc) {
 	for i := range r.sentAt {
 		e.Uint(10, r.sentAt[i])
 	}
+	e.Uint(20, uint64(r.lostAt))
 	e.Bool(11, r.connected)
 	e.Bool(19, r.incomplete)
 	for i := range r.aliases {
@@ -132,6 +133,8 @@ func (r *snapshotRecord) Decode(record []byte) (err error) {
 			r.clock = uint32(f.Uint)
 		case 10:
 			r.sentAt = append(r.sentAt, f.Uint)
+		case 20:
+			r.lostAt = uint64(f.Uint)
 		case 11:
 			r.connected = f.Uint != 0
 		case 19:
@@ -150,6 +153,7 @@ func (r *snapshotRecord) Decode(record []byte) (err error) {
 func (r *aliasRecord) Append(e *handover.Enc) {
 	e.Text(1, r.epoch)
 	r.numbers.appendList(e, 2)
+	e.Uint(3, uint64(r.lostAt))
 }
 
 // Decode sets the fields that a record has, and appends to slices. Byte slices refer to the record.
@@ -162,6 +166,8 @@ func (r *aliasRecord) Decode(record []byte) (err error) {
 			r.epoch = f.Text()
 		case 2:
 			r.numbers.decodeList(&f)
+		case 3:
+			r.lostAt = uint64(f.Uint)
 		default:
 			err = cmp.Or(err, f.Unknown())
 		}

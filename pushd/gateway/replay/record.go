@@ -33,6 +33,7 @@ type snapshotRecord struct {
 	epoch      string        `handover:"8"`
 	clock      uint32        `handover:"9"`           // of the writer
 	sentAt     []uint64      `handover:"10,repeated"` // plus 1; the latest counts
+	lostAt     uint64        `handover:"20"`          // see savedLoss
 	connected  bool          `handover:"11"`
 	incomplete bool          `handover:"19"`
 	aliases    []aliasRecord `handover:"12"`
@@ -42,6 +43,7 @@ type snapshotRecord struct {
 type aliasRecord struct {
 	epoch   string       `handover:"1"`
 	numbers aliasNumbers `handover:"2"`
+	lostAt  uint64       `handover:"3"` // see savedLoss
 }
 
 //handover:list
@@ -51,12 +53,23 @@ type aliasNumbers struct {
 
 func saveAliases(all []alias) (saved []aliasRecord) {
 	for _, a := range all {
-		saved = append(saved, aliasRecord{a.epoch, aliasNumbers{a.first, a.last, a.shift, a.since, a.sentAt}})
+		saved = append(saved, aliasRecord{a.epoch, aliasNumbers{a.first, a.last, a.shift, a.since, a.sentAt}, savedLoss(a.lostAt)})
 	}
 	return saved
 }
 
 func (r aliasRecord) alias() alias {
 	n := r.numbers
-	return alias{r.epoch, n.first, n.last, n.shift, n.since, n.sentAt}
+	return alias{r.epoch, n.first, n.last, n.shift, n.since, n.sentAt, restoredLoss(r.lostAt, n.sentAt)}
+}
+
+// savedLoss encodes the time of the last gap for all clients. The result is never 0, which stands for a missing field.
+func savedLoss(at uint32) uint64 { return uint64(at) + 1 }
+
+// restoredLoss undoes savedLoss. Releases up to 0.6.0 lack the field, so their last fan-out may have been such a gap.
+func restoredLoss(saved uint64, sentAt uint32) uint32 {
+	if saved == 0 {
+		return sentAt
+	}
+	return uint32(saved - 1)
 }

@@ -15,6 +15,8 @@ type Resume struct {
 	After  uint32   // the position
 	Groups []string // the client's groups whose messages are not replayed
 	Poll   bool
+	// ResumesBroadcasts says that the client has a position among the broadcasts, so they cause no gap.
+	ResumesBroadcasts bool
 
 	Messages []Message // oldest first; the caller owns one reference to each
 	Gap      bool      // Messages may be incomplete

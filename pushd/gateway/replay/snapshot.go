@@ -25,6 +25,8 @@ type Request struct {
 	LoginPos uint32 // the local position at the time of the login
 	Follower bool   // the user follows groups
 
+	ResumesBroadcasts bool // see Resume
+
 	cut uint32 // the local position up to which the other node has all messages
 }
 
@@ -88,15 +90,20 @@ func (s *Snapshot) after(pos uint32) (entries []entry) {
 
 // alias maps the positions of a stopped node to a segment.
 type alias struct {
-	epoch         string // empty for the buffer's own positions
-	first, last   uint32 // the range of that node's positions
-	shift         uint32 // is added to give a local position
-	since, sentAt uint32 // see absence
+	epoch                 string // empty for the buffer's own positions
+	first, last           uint32 // the range of that node's positions
+	shift                 uint32 // is added to give a local position
+	since, sentAt, lostAt uint32 // see absence
 }
 
 // lastFanOut returns the time of the last fan-out that a client of the stopped node may have missed.
 func (a *alias) lastFanOut(activity *Activity, q *Request) uint32 {
-	at := latest(a.sentAt, activity.lastBroadcast(0))
+	at, _ := activity.lastToAll(0, q.ResumesBroadcasts)
+	if q.ResumesBroadcasts {
+		at = latest(at, a.lostAt)
+	} else {
+		at = latest(at, a.sentAt)
+	}
 	for _, group := range q.Groups {
 		at = latest(at, activity.lastAdopted(group, a.epoch, a.since))
 	}
@@ -184,14 +191,14 @@ func (b Buffer) remoteAbsence(a *alias, q *Request) absence {
 	if !q.Poll && !q.Whole {
 		b.shorten(&own, q.After)
 	}
-	sentAt, number := activity.last(q.Groups, own.since, receivedAt)
+	sentAt, number := activity.last(q.Groups, q.ResumesBroadcasts, own.since, receivedAt)
 	switch {
 	case own.arrival.covers(sentAt, number):
 		sentAt = 0
 	case q.Poll && number > own.polled:
 		own.since = sentAt - 1
 	}
-	return absence{remote: true, closed: own.closed, since: own.since, sentAt: sentAt}
+	return absence{remote: true, closed: own.closed, since: own.since, sentAt: sentAt, lostAt: activity.loss.last.sentAt.Load()}
 }
 
 // ResumeFrom fills out for a client with a position from another node. If s is nil and no alias has the position,
@@ -252,6 +259,7 @@ func (b Buffer) Adopt(q *Request, s *Snapshot) {
 	for _, a := range append(s.aliases, alias{epoch: q.Epoch, first: s.first(), last: s.pos, since: s.absence.since}) {
 		a.first = a.clamp(s.first() - a.shift)
 		a.sentAt = latest(a.sentAt, s.absence.sentAt)
+		a.lostAt = latest(a.lostAt, s.absence.lostAt)
 		a.shift += shift
 		b.addAlias(a)
 	}

@@ -36,6 +36,7 @@ func (s *Snapshot) Encode(epoch string, put func(handover.Kind, handover.Enc)) {
 		epoch:      epoch,
 		clock:      now,
 		sentAt:     []uint64{uint64(s.absence.sentAt) + 1},
+		lostAt:     savedLoss(s.absence.lostAt),
 		connected:  !s.absence.closed,
 		incomplete: s.incomplete,
 		aliases:    saveAliases(s.aliases),
@@ -124,10 +125,12 @@ func (d *Decoder) takeBuffer(data []byte) (*Snapshot, error) {
 	}
 	s := &Snapshot{User: r.user, pool: d.pool, pos: r.pos, earlier: r.earlier, incomplete: r.incomplete}
 	s.absence = absence{remote: true, closed: !r.connected, since: r.idleAt + uint32(offset), sentAt: offset.convert(sentAt)}
+	s.absence.lostAt = offset.convert(restoredLoss(r.lostAt, sentAt))
 	for _, saved := range r.aliases {
 		a := saved.alias()
 		a.since += uint32(offset)
 		a.sentAt = offset.convert(a.sentAt)
+		a.lostAt = offset.convert(a.lostAt)
 		s.aliases = append(s.aliases, a)
 	}
 	for i, name := range r.messages {

@@ -158,6 +158,8 @@ func (s *Shard) RaiseStart(pos uint32) { s.start = max(s.start, pos) }
 // HandOver adds the state to the router's record for the next process.
 func (a *Activity) HandOver(to *handover.Router) {
 	to.Secret = a.secret[:]
+	to.LostAt = savedLoss(a.loss.last.sentAt.Load())
+	to.LostNumber = a.loss.last.number.Load()
 	for i := range a.buckets {
 		b := &a.buckets[i]
 		to.SentAt = append(to.SentAt, uint64(b.sentAt.Load()))
@@ -175,6 +177,7 @@ func (a *Activity) TakeOver(from *handover.Router) {
 	}
 	if from.SentAt != nil {
 		a.loss.broadcastAt.Store(a.buckets[0].sentAt.Load())
+		a.loss.last.note(restoredLoss(from.LostAt, a.buckets[0].sentAt.Load()), from.LostNumber)
 	}
 	for i, at := range from.EmptiedAt {
 		a.buckets[i%buckets].emptiedAt.Store(uint32(at))

@@ -113,6 +113,9 @@ func (g *Groups) GroupInherited(idx uint32) {
 func (g *Groups) GroupIsNewer(name string, age time.Duration) bool {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
+	if name == grouplog.Broadcasts { // its receivers can have any age
+		return false
+	}
 	e := g.byName[name]
 	return e == nil || !e.inherited && time.Since(e.created) < age
 }

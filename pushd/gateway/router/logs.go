@@ -4,13 +4,20 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
 )
 
-// LogOf returns the log of a group by the group's index, or nil.
+// LogOf returns the log of a group by the group's index, or nil. The index 0 stands for broadcasts.
 func (g *Groups) LogOf(idx uint32) *grouplog.Log {
-	return g.Logs.Of([]byte(g.GroupName(idx)))
+	name := g.GroupName(idx)
+	if name == "" && idx != 0 { // the group has lost its members
+		return nil
+	}
+	return g.Logs.Of([]byte(name))
 }
 
 // HoldLog opens the log of a group as if a member had come and gone. It returns nil if there are too many.
 func (g *Groups) HoldLog(group string) *grouplog.Log {
+	if group == grouplog.Broadcasts {
+		return g.Logs.Open(group)
+	}
 	idx, err := g.GroupJoin(group, 0)
 	if err != nil {
 		return nil
@@ -23,7 +30,7 @@ func (g *Groups) HoldLog(group string) *grouplog.Log {
 func (g *Groups) dropLog(group string) bool {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
-	empty := g.byName[group] == nil
+	empty := group != grouplog.Broadcasts && g.byName[group] == nil
 	if empty {
 		g.Logs.Drop(group)
 	}

@@ -196,7 +196,9 @@ func (t *Table) write(slot uint32, c *conn.Conn) {
 	case c.Is(conn.FlagRelayed):
 		t.relay.Write(slot, c)
 	case c.Protocol().Polled && c.Is(conn.FlagAnswer) && c.State() == conn.StateOpen:
-		t.endPoll(slot, c)
+		if !t.positions.Logs().DelaysPoll(slot) {
+			t.endPoll(slot, c)
+		}
 	}
 }
 

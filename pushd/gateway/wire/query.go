@@ -13,11 +13,12 @@ import (
 
 // Bounds of a request. They are part of the protocol, hence no knobs.
 const (
-	NamesMax = 64   // users, and groups, of one request
-	LastMax  = 64   // bytes of the position asked for
-	TokenMax = 8192 // bytes of a token
-	PollMin  = time.Second
-	PollMax  = 300 * time.Second
+	NamesMax          = 64   // users, and groups, of one request
+	GroupPositionsMax = 256  // values of ?gpos=
+	LastMax           = 64   // bytes of the position asked for
+	TokenMax          = 8192 // bytes of a token
+	PollMin           = time.Second
+	PollMax           = 300 * time.Second
 )
 
 // readQuery reads the parameters. Of several positions the newest counts; of any other
@@ -37,6 +38,10 @@ func readQuery(r *Request, raw string) *HTTPError {
 	if r.Subscriptions, e = subscriptions(q); e != nil {
 		return e
 	}
+	r.GroupPositions, e = groupPositions(q)
+	if e != nil {
+		return e
+	}
 	if e := readResume(r, q); e != nil {
 		return e
 	}
@@ -54,6 +59,7 @@ func readQuery(r *Request, raw string) *HTTPError {
 	r.Joining = q.Get("joining") == "1"
 	r.Reasons = q.Get("reasons") == "1"
 	r.NoAck = q.Get("ack") == "0"
+	r.AckOnly = q.Get("ack") == "only" && r.Proto == push.ProtoStream
 	r.Network, r.Region = network(q.Get("network")), q.Get("region")
 	if e := readPoll(r, q); e != nil {
 		return e
@@ -138,6 +144,26 @@ func subscriptions(q url.Values) (list []Subscription, _ *HTTPError) {
 		}
 	}
 	return list, nil
+}
+
+// groupPositions reads ?gpos=GROUP@GPOS. Of a repeated group, the last value counts.
+func groupPositions(q url.Values) (map[string]string, *HTTPError) {
+	if !q.Has("gpos") {
+		return nil, nil
+	}
+	if len(q["gpos"]) > GroupPositionsMax {
+		return nil, bad("bad_group", fmt.Sprintf("?gpos= occurs more than %d times: leave some groups out", GroupPositionsMax))
+	}
+	positions := map[string]string{}
+	for _, text := range q["gpos"] {
+		at := strings.LastIndexByte(text, '@')
+		group := text[:max(0, at)]
+		if at < 0 && text != "" || group != "" && !push.GoodName(group, push.GroupIDMax) {
+			return nil, bad("bad_group", "?gpos= must be GROUP@GPOS for a group, @GPOS for broadcasts, or only @")
+		}
+		positions[group] = text[at+1:]
+	}
+	return positions, nil
 }
 
 func readResume(r *Request, q url.Values) *HTTPError {

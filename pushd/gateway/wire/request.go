@@ -42,6 +42,12 @@ type Request struct {
 
 	Subscriptions []Subscription // ?subscribe=, each group once; at most NamesMax
 
+	// GroupPositions has the values of ?gpos=GROUP@GPOS by group. The empty name stands for broadcasts. If it is not nil,
+	// the client wants positions for broadcasts and for all groups of the connection.
+	GroupPositions map[string]string
+	// AckOnly is set by ?ack=only: the request acknowledges Last, and opens no session.
+	AckOnly bool
+
 	// Claimed is the URL of a request that a Route has claimed, and otherwise nil. Such a request is a WebSocket
 	// handshake whose query and credentials are left to the route.
 	Claimed *url.URL

@@ -75,6 +75,7 @@ const (
 	FlagOffersDeflate                   // the client has offered compression; builds up to 0.3.0 ignore it
 	FlagCheckUser                       // the client is pushctl check; builds up to 0.3.0 ignore it
 	FlagBackEnd                         // its last request was for the API
+	FlagAllPositions                    // the client has sent ?gpos=; builds up to 0.6.0 ignore it
 )
 
 // Refusal is a subscription that a connection was refused.

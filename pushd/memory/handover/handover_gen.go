@@ -565,6 +565,8 @@ func (r *Router) Append(e *Enc) {
 	e.List(3, r.SentAt...)
 	e.List(4, r.EmptiedAt...)
 	e.List(5, r.Numbers...)
+	e.Uint(10, uint64(r.LostAt))
+	e.Uint(11, uint64(r.LostNumber))
 	e.Bytes(6, r.GroupLog)
 	e.Bytes(7, r.Roster)
 	e.Bytes(8, r.Retained)
@@ -587,6 +589,10 @@ func (r *Router) Decode(record []byte) (err error) {
 			r.EmptiedAt = f.List(r.EmptiedAt)
 		case 5:
 			r.Numbers = f.List(r.Numbers)
+		case 10:
+			r.LostAt = uint64(f.Uint)
+		case 11:
+			r.LostNumber = uint64(f.Uint)
 		case 6:
 			r.GroupLog = f.Raw
 		case 7:

@@ -44,10 +44,12 @@ type Router struct {
 	Start uint32 `handover:"1"` // the position at which the next new replay buffer starts
 
 	// The state of replay.Activity.
-	Secret    []uint64 `handover:"2"`
-	SentAt    []uint64 `handover:"3"`
-	EmptiedAt []uint64 `handover:"4"`
-	Numbers   []uint64 `handover:"5"`
+	Secret     []uint64 `handover:"2"`
+	SentAt     []uint64 `handover:"3"`
+	EmptiedAt  []uint64 `handover:"4"`
+	Numbers    []uint64 `handover:"5"`
+	LostAt     uint64   `handover:"10"`
+	LostNumber uint64   `handover:"11"`
 
 	// Release 0.2.0 skips these.
 	GroupLog        []byte `handover:"6"`

@@ -35,6 +35,7 @@ type Flag uint32
 const (
 	FlagBlocked       Flag = 1 << iota // the socket is full until the next EPOLLOUT
 	FlagResume                         // frames carry positions
+	FlagAllPositions                   // broadcasts and all groups have positions; see wire.Request.GroupPositions
 	FlagTraced                         // an operator traces one of the users
 	FlagShut                           // the node has shut down its half of the socket
 	FlagClosed                         // the close frame is written or queued, so no frame may follow

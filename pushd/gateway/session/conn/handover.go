@@ -16,6 +16,7 @@ var handedFlags = [...]struct {
 	there handover.Flags
 }{
 	{FlagResume, handover.FlagResume},
+	{FlagAllPositions, handover.FlagAllPositions},
 	{FlagShut, handover.FlagShut},
 	{FlagClosed, handover.FlagClosed},
 	{FlagKeep, handover.FlagKeep},

@@ -71,7 +71,7 @@ func (r *Records) Reuse(slot uint32) error {
 	r.Discard(slot, c)
 	r.endService(slot, c)
 	r.SetProto(c, push.ProtoNone)
-	c.Clear(FlagAnswer | FlagResume | FlagFresh | FlagGuest | FlagTraced | FlagCheckUser | FlagNoTries | FlagMissed | flagExpires)
+	c.Clear(FlagAnswer | FlagResume | FlagAllPositions | FlagFresh | FlagGuest | FlagTraced | FlagCheckUser | FlagNoTries | FlagMissed | flagExpires)
 	r.leaveApp(c)
 	r.Queues.Reset(&c.Queue, slot)
 	r.Cols.SetUnacked(slot, stats.Unacked{})

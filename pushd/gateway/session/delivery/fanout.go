@@ -20,26 +20,32 @@ import (
 // fanOut is a broadcast or group message that is being delivered on this loop. It visits its receivers in slices, so
 // that other work is not delayed.
 type fanOut struct {
-	msg     slab.Ref       // 0: the message was lost, or must be read from the store
-	stored  uint64         // its position in the store; 0 none
-	hole    bool           // see store.Message.AfterHole
-	index   grouplog.Index // in the group's log; 0 none
-	repeats *grouplog.Log  // the log that has copied the message earlier, or nil
-	receipt uint32
-	late    uint32 // the receipt of an item that arrived after its fan-out had started from the log
-	group   uint32
-	cursor  uint32
-	queued  uint32 // connections that have it so far
-	overdue bool   // CountOverdue has visited it
-	counted uint32 // receivers to which it is owed already; see CountOverdue
-	all     bool
-	begun   bool                 // it has had its first slice
-	polls   map[push.Handle]bool // that have it
-	until   uint32               // slots that existed when a broadcast began
+	msg      slab.Ref       // 0: the message was lost, or must be read from the store
+	stored   uint64         // its position in the store; 0 none
+	hole     bool           // see store.Message.AfterHole
+	index    grouplog.Index // in the group's log; 0 none
+	repeats  *grouplog.Log  // the log that has copied the message earlier, or nil
+	receipt  uint32
+	late     uint32 // the receipt of an item that arrived after its fan-out had started from the log
+	group    uint32
+	cursor   uint32
+	queued   uint32 // connections that have it so far
+	overdue  bool   // CountOverdue has visited it
+	counted  uint32 // receivers to which it is owed already; see CountOverdue
+	all      bool
+	nodeLoss bool                 // the gap of replay.Activity.SentLoss
+	begun    bool                 // it has had its first slice
+	polls    map[push.Handle]bool // that have it
+	until    uint32               // slots that existed when a broadcast began
 }
 
 func (f *fanOut) message() position.GroupMessage {
 	return position.GroupMessage{Msg: f.msg, Group: f.group, Index: f.index}
+}
+
+// earlier returns the fan-out of another message to the same receivers. f must not have begun.
+func (f *fanOut) earlier(msg slab.Ref, index grouplog.Index) fanOut {
+	return fanOut{msg: msg, index: index, group: f.group, all: f.all, cursor: f.cursor, until: f.until}
 }
 
 func (f *fanOut) isLoss() bool { return f.msg == 0 && f.stored == 0 }
@@ -55,9 +61,10 @@ const emptyPerStep = 8192
 
 func (d *Delivery) startFanOut(it *reactor.Item) {
 	f := fanOut{msg: it.Msg, receipt: it.Receipt, all: it.Kind == reactor.KindAll, until: d.conns.High(), cursor: 1}
-	tag := uint32(0)
+	group, tag := it.Group()
+	f.nodeLoss = f.all && f.msg == 0
 	if !f.all {
-		f.group, tag = it.Group()
+		f.group = group
 		f.cursor = 0
 	}
 	if it.Kind == reactor.KindStoredGroup {
@@ -67,6 +74,9 @@ func (d *Delivery) startFanOut(it *reactor.Item) {
 		d.node.Router.Activity.Dequeued(d.loop.Index, it.Pos)
 	}
 	if d.conns.Live() == 0 {
+		if f.all && tag != 0 {
+			d.node.Router.LogOf(0).Skip(d.loop.Index, grouplog.Tag(tag))
+		}
 		d.endFanOut(&f) // nobody to wait for; the loop may be about to end
 		return
 	}
@@ -93,7 +103,7 @@ func (d *Delivery) orderFanOut(f *fanOut, tag grouplog.Tag) bool {
 	}
 	step := log.Walk(d.loop.Index, tag)
 	if step.Late && f.receipt != 0 {
-		d.receipts.Count(f.receipt, push.DropNone, d.groups.Size(f.group))
+		d.receipts.Count(f.receipt, push.DropNone, d.receivers(f))
 		// The publisher must wait for the fan-out, or its next message could overtake this one.
 		i := slices.IndexFunc(d.fanOuts, func(o fanOut) bool { return o.group == f.group && o.index == step.Index && o.late == 0 })
 		if i >= 0 {
@@ -104,12 +114,25 @@ func (d *Delivery) orderFanOut(f *fanOut, tag grouplog.Tag) bool {
 	f.index = step.Index
 	if step.Gap {
 		d.beginLoss()
-		d.fanOuts = append(d.fanOuts, fanOut{group: f.group})
+		d.fanOuts = append(d.fanOuts, f.earlier(0, 0))
 	}
 	for i, msg := range step.Earlier {
-		d.fanOuts = append(d.fanOuts, fanOut{msg: msg, group: f.group, index: f.index - grouplog.Index(len(step.Earlier)-i)})
+		d.fanOuts = append(d.fanOuts, f.earlier(msg, f.index-grouplog.Index(len(step.Earlier)-i)))
 	}
 	return !step.Late
+}
+
+// receivers returns the number of connections on this loop for which a fan-out is meant.
+func (d *Delivery) receivers(f *fanOut) (n uint32) {
+	if !f.all {
+		return d.groups.Size(f.group)
+	}
+	for slot := uint32(1); slot < f.until; slot++ {
+		if c := d.conns.Conn(slot); c.State() == conn.StateOpen && !c.Is(conn.FlagGuest|conn.FlagCheckUser) {
+			n++
+		}
+	}
+	return n
 }
 
 // FanningOut reports whether an ordinary message to a group has yet to reach some members.
@@ -173,7 +196,10 @@ func (d *Delivery) Step() {
 }
 
 func (d *Delivery) endFanOut(f *fanOut) {
-	if f.all && f.isLoss() {
+	if f.all {
+		d.positions.Logs().BroadcastEnded()
+	}
+	if f.nodeLoss {
 		d.node.Router.Activity.LossReported()
 	}
 	d.history.FannedOut(f.msg, f.stored, f.queued)
@@ -219,7 +245,7 @@ func (d *Delivery) step(f *fanOut, slice int) (served int, done bool) {
 			became[push.DropNone]++
 			return
 		}
-		if logs.CatchingUp() && !f.all && f.msg != 0 {
+		if logs.CatchingUp() && f.msg != 0 {
 			switch logs.Filter(slot, f.message()) {
 			case cursor.None:
 				became[push.DropNone]++

@@ -19,12 +19,13 @@ import (
 type loginState uint8
 
 const (
-	awaitingRequest loginState = iota // until the request is complete, or handshake.timeout
-	awaitingKeys                      // until the keys for the token are loaded, or keysWaitMax or handshake.timeout
-	awaitingOpen                      // until a new process has opened the store, or conn.Store.OpenWait
-	awaitingStore                     // until Inbox.Prepare has looked up the users' follows
-	storeReady                        // the next step admits the client
-	finished                          // the connection is open, closing or closed
+	awaitingRequest  loginState = iota // until the request is complete, or handshake.timeout
+	awaitingKeys                       // until the keys for the token are loaded, or keysWaitMax or handshake.timeout
+	awaitingPosition                   // with ?ack=only: until the node has read the store up to the position, or ackWaitMax
+	awaitingOpen                       // until a new process has opened the store, or conn.Store.OpenWait
+	awaitingStore                      // until Inbox.Prepare has looked up the users' follows
+	storeReady                         // the next step admits the client
+	finished                           // the connection is open, closing or closed
 )
 
 // retryInterval is the time between the steps of a waiting login.
@@ -39,7 +40,7 @@ const keysWaitMax = 5 * time.Second
 type waitingLogin struct {
 	state  loginState     `handover:"rebuilt"`
 	since  uint32         `handover:"via Asked"` // ms clock at which the wait began; never 0
-	id     auth.Identity  `handover:"rebuilt"`   // from awaitingOpen on
+	id     auth.Identity  `handover:"rebuilt"`   // from awaitingPosition on
 	client outcome.Client `handover:"rebuilt"`   // as the request claims
 }
 
@@ -74,6 +75,8 @@ func (h *Handshakes) step(slot uint32, r *wire.Request, head []byte) loginState 
 	switch h.stateOf(slot, c) {
 	case awaitingRequest, awaitingKeys:
 		to = h.screen(slot, c, r, head)
+	case awaitingPosition:
+		to = h.acknowledge(slot, r, h.waiting[slot].id)
 	case awaitingOpen:
 		to = h.prepare(slot, r, h.waiting[slot].id)
 	case awaitingStore:
@@ -163,6 +166,8 @@ func (h *Handshakes) authenticate(slot uint32, r *wire.Request) loginState {
 		h.reject(slot, push.CloseKicked, loginEnded, r)
 	case r.Dispatch:
 		h.dispatch(slot, r, id.Users[0])
+	case r.AckOnly:
+		return h.acknowledge(slot, r, id)
 	default:
 		return h.prepare(slot, r, id)
 	}

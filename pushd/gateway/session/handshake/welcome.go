@@ -32,6 +32,7 @@ func (h *Handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 		id.Groups = append(id.Groups, h.node.Router.Orders.Groups(u)...)
 	}
 	start := h.positions.Begin(slot, r, id.Users, id.Groups)
+	defer start.End()
 	c.Clear(conn.FlagKeep)
 	if r.KeepAlive && c.Protocol().Polled {
 		c.Set(conn.FlagKeep)
@@ -95,6 +96,7 @@ func (h *Handshakes) readHistory(slot uint32, c *conn.Conn, r *wire.Request) {
 func (h *Handshakes) greet(slot uint32, c *conn.Conn, r *wire.Request, pos string, codes []string) {
 	hello := protocol.Hello{Conn: h.conns.Handle(slot).String(), Epoch: h.node.Epoch, Heartbeat: h.heartbeat.Interval(slot, c), TTLMS: h.conns.TTLMS(c), RetryMS: r.RetryMS, Pos: pos}
 	hello.Incomplete = h.positions.Incomplete(slot, c)
+	hello.AllPositions = c.Is(conn.FlagAllPositions)
 	if len(r.Subscriptions) > 0 {
 		hello.Subscribed = make([]bool, len(codes))
 		hello.Refused = map[string][]int{}

@@ -165,7 +165,8 @@ func (m *Set) Bind(slot uint32, c *conn.Conn, group string, origin router.Origin
 		return err
 	}
 	m.attend(slot, c, group, true)
-	if !c.Protocol().Polled { // a poll joins again with each request
+	resumes := m.positions.Logs().Assigned(slot, c, group)
+	if !resumes && !c.Protocol().Polled { // a poll joins again with each request
 		m.rooms.SendLast(slot, group, rooms.LastIfAny)
 	}
 	return nil

@@ -1,6 +1,8 @@
 package output
 
 import (
+	"time"
+
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
@@ -38,6 +40,17 @@ func (o *Writer) Event(slot uint32, c *conn.Conn, e protocol.Event) {
 	}
 	if frame := c.Protocol().Encode(make([]byte, 0, 192), e); len(frame) > 0 {
 		o.Control(slot, c, frame)
+	}
+}
+
+// pollEndDelay lets the messages that follow a gap share its response. It also keeps a client that gets a gap with
+// every request from polling in a tight loop.
+const pollEndDelay = 250 * time.Millisecond
+
+// EndPollSoon ends a poll that has had a gap, because a proxy may hold the gap back until the response ends.
+func (o *Writer) EndPollSoon(slot uint32, c *conn.Conn) {
+	if c.Protocol().Polled {
+		o.conns.Due(slot, conn.DuePoll, pollEndDelay)
 	}
 }
 

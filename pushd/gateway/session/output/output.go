@@ -319,6 +319,7 @@ func (o *Writer) reportDrops(slot uint32, c *conn.Conn, n *queue.Node) bool {
 	c.Set(conn.FlagMissed)
 	frame := c.Protocol().Encode(o.conns.Scratch(), protocol.Dropped{From: from, To: to, Count: to - from + 1, Reason: c.Queue.Why().String()})
 	o.QueueControl(slot, frame)
+	o.EndPollSoon(slot, c)
 	return true
 }
 

@@ -74,6 +74,7 @@ func (t *Tracker) checkReplay(slot uint32, c *conn.Conn, lacks bool, last, start
 		last = t.bufferPosition(slot)
 	}
 	t.sendGap(slot, c, protocol.Gap{After: last, Pos: start})
+	t.logs.noteConnectionGap(slot)
 	if c.Protocol().Polled { // other transports get the last values when they join
 		c.Set(conn.FlagMissed)
 	}
@@ -97,23 +98,17 @@ func reasonOf(got *store.Batch) string {
 	return ""
 }
 
-// staleList notifies a poll that it may have missed join and leave frames of a group, but no message.
+// staleList notifies a poll that it may have missed join and leave frames of a group, but no message. The poll
+// continues, because every change of nodes causes this gap.
 func (t *Tracker) staleList(slot uint32, c *conn.Conn, group string) {
-	t.sendGap(slot, c, protocol.GroupGap{Reason: "presence", Group: group})
+	t.out.Event(slot, c, protocol.GroupGap{Reason: "presence", Group: group})
 }
 
 // restart sends a gap for one group, and continues with the messages that its log still has, if there is a log.
 func (g *GroupLogs) restart(slot uint32, c *conn.Conn, r *groupReplay) {
 	gap := protocol.GroupGap{Reason: r.reason, Group: r.name}
 	if r.log != nil {
-		delete(g.polls, g.conns.Handle(slot)) // the gap can leave the client without a position
-		place, position, known := r.log.Start(r.place.At)
-		r.place = place
-		r.placed = true
-		if known {
-			gap.GroupPos = position.String()
-		}
-		g.conns.MarkDirty(slot)
+		gap.GroupPos = g.skipMissing(slot, r)
 	}
 	g.conns.CountGap(slot, c, "group_log", 1)
 	g.tracker.sendGap(slot, c, gap)
@@ -123,7 +118,7 @@ func (g *GroupLogs) restart(slot uint32, c *conn.Conn, r *groupReplay) {
 func (t *Tracker) Removed(slot uint32, c *conn.Conn, group string) {
 	if c.Is(conn.FlagResume) {
 		t.sendGap(slot, c, protocol.GroupGap{Reason: "removed", Group: group})
-		if c.Protocol().Polled { // a proxy may hold the gap back until the response ends
+		if c.Protocol().Polled { // no message follows this gap
 			c.Set(conn.FlagAnswer)
 			t.conns.MarkDirty(slot)
 		}
@@ -133,6 +128,7 @@ func (t *Tracker) Removed(slot uint32, c *conn.Conn, group string) {
 func (t *Tracker) sendGap(slot uint32, c *conn.Conn, gap protocol.Event) {
 	if c.Receiving() {
 		t.out.Event(slot, c, gap)
+		t.out.EndPollSoon(slot, c)
 	}
 }
 

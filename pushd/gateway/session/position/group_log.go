@@ -2,6 +2,7 @@ package position
 
 import (
 	"slices"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
@@ -29,6 +30,9 @@ type GroupLogs struct {
 	afterGap   func(slot uint32, group string)
 	starting   map[push.Handle][]*groupReplay
 	polls      map[push.Handle][]*grouplog.Log // the logs for which an open poll has sent a position
+
+	ordersBroadcasts func() bool   // see conn.Fleet
+	login            *wire.Request // from Tracker.Begin to Start.End, if the connection has conn.FlagAllPositions
 }
 
 // GroupMessage is an ordinary message that is being fanned out.
@@ -55,21 +59,46 @@ type groupReplay struct {
 	searches bool // the other gateways are being asked
 	placed   bool // place is the client's; until then it is where the connection joined
 	place    grouplog.Place
+
+	implicit     bool // the client has not subscribed; see all_positions.go
+	hadGap       bool // the connection has had a gap that covers the time before the login
+	owesPosition bool // the client needs a position frame when it has caught up
+	delaysPoll   bool // see DelaysPoll
 }
 
 // Subscribe starts a subscription to a group. The connection has tried to join the group; refusal says
 // why it is no member.
 func (g *GroupLogs) Subscribe(slot uint32, c *conn.Conn, s wire.Subscription, refusal string) {
+	if r := g.replayOf(slot, s.Group); r != nil && r.log != nil {
+		r.owesPosition = r.implicit
+		r.implicit = false
+		return
+	}
+	g.start(slot, c, &groupReplay{name: s.Group, reason: refusal}, s.Position)
+}
+
+// replayOf returns a connection's subscription to a group, or nil if it has none that needs attention.
+func (g *GroupLogs) replayOf(slot uint32, group string) *groupReplay {
+	for _, r := range g.starting[g.conns.Handle(slot)] {
+		if r.name == group {
+			return r
+		}
+	}
+	return nil
+}
+
+// start finds the place of a new subscription. position is the client's, or empty.
+func (g *GroupLogs) start(slot uint32, c *conn.Conn, r *groupReplay, position string) {
 	h := g.conns.Handle(slot)
-	r := &groupReplay{name: s.Group, reason: refusal}
-	r.group, _ = g.node.Router.GroupLookup([]byte(s.Group))
-	if g.tracker.groups.Origin(r.group, c.Groups) != 0 {
-		r.log = g.node.Router.Logs.Open(s.Group)
+	r.delaysPoll = true
+	r.group, _ = g.node.Router.GroupLookup([]byte(r.name))
+	if r.name == grouplog.Broadcasts || g.tracker.groups.Origin(r.group, c.Groups) != 0 {
+		r.log = g.node.Router.Logs.Open(r.name)
 		r.reason = "replay"
 	}
-	r.want, _ = grouplog.ParsePosition(s.Position) // a damaged one is not found
-	r.resumes = s.Position != ""
-	if r.log == nil && !r.resumes || slices.ContainsFunc(g.starting[h], func(o *groupReplay) bool { return o.name == s.Group }) {
+	r.want, _ = grouplog.ParsePosition(position) // a damaged one is not found
+	r.resumes = position != ""
+	if r.log == nil && !r.resumes {
 		return
 	}
 	g.starting[h] = append(g.starting[h], r)
@@ -134,19 +163,40 @@ func (g *GroupLogs) keep(h push.Handle, f func(*groupReplay) bool) {
 	}
 }
 
-// leave forgets a connection's subscription to a group, or all its subscriptions if the name is empty.
+// leave forgets a connection's subscription to a group.
 func (g *GroupLogs) leave(slot uint32, group string) {
-	if group == "" {
-		delete(g.polls, g.conns.Handle(slot))
-	}
 	if len(g.starting) > 0 {
-		g.keep(g.conns.Handle(slot), func(r *groupReplay) bool { return group != "" && r.name != group })
+		g.keep(g.conns.Handle(slot), func(r *groupReplay) bool { return r.name != group })
+	}
+}
+
+func (g *GroupLogs) leaveAll(slot uint32) {
+	delete(g.polls, g.conns.Handle(slot))
+	delete(g.starting, g.conns.Handle(slot))
+}
+
+// pollDelayMax limits the wait of DelaysPoll.
+const pollDelayMax = time.Second
+
+// DelaysPoll reports whether a poll that could end must first get a position, or the result of a search for one.
+// Otherwise the polls of a busy client could all end before that.
+func (g *GroupLogs) DelaysPoll(slot uint32) bool {
+	waits := slices.ContainsFunc(g.starting[g.conns.Handle(slot)], func(r *groupReplay) bool { return r.delaysPoll && (!r.placed || !r.resumes) })
+	if waits {
+		g.conns.Due(slot, conn.DuePoll, pollDelayMax)
+	}
+	return waits
+}
+
+func (g *GroupLogs) stopDelayingPoll(slot uint32) {
+	for _, r := range g.starting[g.conns.Handle(slot)] {
+		r.delaysPoll = false
 	}
 }
 
 // step reports whether a subscription needs no more attention.
 func (g *GroupLogs) step(slot uint32, c *conn.Conn, r *groupReplay) (done bool) {
-	if r.searches {
+	if r.searches || r.implicit && !r.placed && g.tracker.recalling(slot) { // the recall may bring a gap
 		return false
 	}
 	if !r.resumes {
@@ -162,6 +212,10 @@ func (g *GroupLogs) step(slot uint32, c *conn.Conn, r *groupReplay) (done bool) 
 			return fits
 		})
 	}
+	if action == cursor.Gap && r.implicit {
+		g.restartImplicit(slot, c, r)
+		return r.log == nil
+	}
 	if action == cursor.Gap {
 		g.restart(slot, c, r)
 		if r.log != nil {
@@ -170,7 +224,25 @@ func (g *GroupLogs) step(slot uint32, c *conn.Conn, r *groupReplay) (done bool) 
 		return r.log == nil
 	}
 	caughtUp := action == cursor.None && r.place.At == r.log.Now(g.loop.Index).At
-	return caughtUp && !g.fanningOut(r.group) && !g.node.Router.Activity.Queued(g.loop.Index, r.name)
+	done = caughtUp && !g.fanningOut(r.group) && !g.node.Router.Activity.Queued(g.loop.Index, r.name)
+	if done && r.owesPosition && c.Queue.Count == 0 { // a queued message has the position
+		return g.sendPosition(slot, c, r)
+	}
+	return done
+}
+
+// skipMissing moves a subscription past the messages that its log lacks. It returns the new position, or "" if the log
+// has no positions.
+func (g *GroupLogs) skipMissing(slot uint32, r *groupReplay) string {
+	delete(g.polls, g.conns.Handle(slot)) // the client may be left without a position
+	place, position, known := r.log.Start(r.place.At)
+	r.place = place
+	r.placed = true
+	g.conns.MarkDirty(slot)
+	if !known {
+		return ""
+	}
+	return position.String()
 }
 
 // sendPosition tells a new subscriber where the group stands, unless a message is about to do so.

@@ -23,6 +23,7 @@ func (t *Tracker) Incomplete(slot uint32, c *conn.Conn) bool {
 
 // PollTimedOut tells a poll that the store has not been read, so that its response does not pass for an empty inbox.
 func (t *Tracker) PollTimedOut(slot uint32, c *conn.Conn) {
+	t.logs.stopDelayingPoll(slot)
 	if t.Incomplete(slot, c) || t.stored.table.unread(slot) {
 		t.out.Event(slot, c, protocol.Ping{Incomplete: true})
 	}

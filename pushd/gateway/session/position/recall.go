@@ -74,7 +74,7 @@ func (t *Tracker) finishRecall(h push.Handle, query *replay.Request, buffer *rep
 		return
 	}
 	t.conns.UpdateClock()
-	q := &replay.Resume{Groups: r.query.Groups, Poll: r.query.Poll}
+	q := &replay.Resume{Groups: r.query.Groups, Poll: r.query.Poll, ResumesBroadcasts: r.query.ResumesBroadcasts}
 	t.node.Router.ResumeFrom(query, buffer, q)
 	furtherUser := !c.Is(conn.FlagResume)
 	q.Gap = q.Gap || r.incomplete || furtherUser || t.node.Router.Activity.Missed(q, r.timeoutMS)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
@@ -11,7 +12,7 @@ import (
 )
 
 // Start finds the first position of a session. The handshake calls Tracker.Begin, logs the users in with Resume,
-// calls LoggedIn, joins the groups, and calls Finish.
+// calls LoggedIn, joins the groups, and calls Finish. It calls End in any case.
 type Start struct {
 	tracker  *Tracker
 	slot     uint32
@@ -49,8 +50,22 @@ func (t *Tracker) Begin(slot uint32, r *wire.Request, users, assigned []string) 
 	if r.NoTries {
 		c.Set(conn.FlagNoTries)
 	}
+	if s.resume != nil && t.logs.offersAllPositions(c, r) {
+		c.Set(conn.FlagAllPositions)
+		t.logs.login = r
+		s.resume.ResumesBroadcasts = s.resumesByLog(grouplog.Broadcasts)
+	}
 	s.setGroups(s.followedNow())
 	return s
+}
+
+// End forgets the request.
+func (s *Start) End() { s.tracker.logs.login = nil }
+
+// resumesByLog reports whether a client with ?gpos= needs no guess about a group, because it has a position there, or
+// is new.
+func (s *Start) resumesByLog(group string) bool {
+	return s.conn.Is(conn.FlagAllPositions) && (!s.resume.HasPos || s.request.GroupPositions[group] != "")
 }
 
 // Resume returns the argument for router.Router.Login.
@@ -83,6 +98,9 @@ func (s *Start) onlyNewGroups() bool {
 func (s *Start) Finish(timeoutMS uint32, greet func(pos string)) {
 	t := s.tracker
 	p := s.position
+	if s.conn.Is(conn.FlagAllPositions) {
+		t.logs.finishLogin(s.slot, s.conn)
+	}
 	switch {
 	case s.conn.Is(conn.FlagGuest):
 		s.finishGuest(greet)
@@ -141,10 +159,11 @@ func (s *Start) resumeFromPeer(p wire.Pos, timeoutMS uint32) {
 	t := s.tracker
 	q := s.resume
 	t.states[s.slot].queued = q.Pos
-	if len(s.request.Subscriptions) > 0 {
+	if len(s.request.Subscriptions) > 0 || len(s.groups) > len(q.Groups) {
 		t.Announce(s.slot, nil, s.groups)
 	}
 	query := replay.Request{User: s.users[0], Epoch: p.Epoch, After: p.N, Groups: q.Groups, Poll: q.Poll, LoginPos: q.Pos, Follower: len(s.followed) > 0}
+	query.ResumesBroadcasts = q.ResumesBroadcasts
 	t.startRecall(s.slot, &recall{query: query, last: s.last, incomplete: s.incomplete, timeoutMS: timeoutMS, holdsOutput: s.mayOweGroupGap()})
 }
 
@@ -177,7 +196,7 @@ func (s *Start) setGroups(followed []string) {
 		return
 	}
 	s.resume.Groups = s.groups
-	if len(s.request.Subscriptions) > 0 {
+	if len(s.request.Subscriptions) > 0 || s.conn.Is(conn.FlagAllPositions) {
 		s.resume.Groups = slices.DeleteFunc(slices.Clone(s.groups), s.needsNoGap)
 	}
 }
@@ -185,13 +204,9 @@ func (s *Start) setGroups(followed []string) {
 // needsNoGap reports whether the client loses nothing by the frames that a group has had in its absence.
 func (s *Start) needsNoGap(group string) bool {
 	at := slices.IndexFunc(s.request.Subscriptions, func(sub wire.Subscription) bool { return sub.Group == group })
-	switch {
-	case at < 0:
-		return false
-	case s.request.Subscriptions[at].Position == "": // new, unless the client was in the group without a subscription
-		return s.request.LostOnly && !slices.Contains(s.assigned, group) && !slices.Contains(s.followed, group)
-	case s.tracker.node.Router.Presence.Watches(group): // its log lacks join and leave frames
-		return s.request.LostOnly
+	if s.resumesByLog(group) || at >= 0 && s.request.Subscriptions[at].Position != "" {
+		return s.request.LostOnly || !s.tracker.node.Router.Presence.Watches(group) // a log lacks join and leave frames
 	}
-	return true
+	isNew := at >= 0 && !slices.Contains(s.assigned, group) && !slices.Contains(s.followed, group)
+	return isNew && s.request.LostOnly
 }

@@ -112,3 +112,29 @@ func (a *Acks) acknowledge(slot uint32, b *mailbox) {
 		a.ackUser(slot, b, b.At)
 	}
 }
+
+// AckWithoutSession acknowledges a user's stored messages up to a position. It returns false, and does nothing, while
+// the node has not read the store that far.
+func (m *Mailboxes) AckWithoutSession(slot uint32, user string, p wire.Pos) (done bool) {
+	newest := max(p.Stored, p.Groups)
+	shard := m.shards.shardOf(user)
+	if newest == 0 || !m.store.Exists() || store.ShardOf(newest) != shard {
+		return true
+	}
+	inbox := m.store.Inbox
+	if newest > m.shards.reader(shard).Last() || !inbox.FollowsKnown(user) {
+		return false
+	}
+	if p.Epoch != m.node.Epoch && inbox.Alone() && newest > inbox.Began() { // see checkEarlier
+		return true
+	}
+	if p.Stored > 0 {
+		inbox.Ack(user, p.Stored)
+		m.acks.history.Acked(m.conns.Handle(slot), user, p.Stored)
+	}
+	mayFollow := inbox.Prepares() || len(inbox.Follows(user)) > 0 // a gateway knows only the follows of its own users
+	if p.Groups > 0 && mayFollow {
+		inbox.Ack(store.GroupsOf(user), p.Groups)
+	}
+	return true
+}

@@ -79,8 +79,9 @@ func New(r *conn.Records, messages *conn.Store, access *conn.Access, fleet conn.
 	t.retries = retries{node: t.node, window: fleet.DedupWindow, bySlot: map[uint32]map[messageID]*firstAttempt{}}
 	t.logs = &GroupLogs{
 		conns: r, node: r.Node(), loop: r.Loop, queues: r.Queues, tracker: t, out: out,
-		starting: map[push.Handle][]*groupReplay{},
-		polls:    map[push.Handle][]*grouplog.Log{},
+		ordersBroadcasts: fleet.OrdersBroadcasts,
+		starting:         map[push.Handle][]*groupReplay{},
+		polls:            map[push.Handle][]*grouplog.Log{},
 	}
 	return t, nil
 }
@@ -139,7 +140,7 @@ func (t *Tracker) GroupLeft(slot uint32, group string) {
 func (t *Tracker) Leave(slot uint32, c *conn.Conn) {
 	t.stored.shards.eachName(slot, c, t.stored.shards.removeName)
 	t.stored.removeAll(slot)
-	t.logs.leave(slot, "")
+	t.logs.leaveAll(slot)
 	delete(t.replaying, slot)
 	delete(t.resends, slot)
 	delete(t.retries.bySlot, slot)
