@@ -154,6 +154,8 @@ type Client struct {
 	groups    map[string]*group
 	removed   map[string]*group // by a back end; they return with a gap and their next message
 	unheld    map[string]bool   // groups whose messages have arrived without a subscription
+	refused   map[string]*group // on this connection; the node counts it as unserved until it sends unbind
+	positions map[string]string // by group, or "" for broadcasts; see assigned.go
 	ids       []string          // of the latest connections, the newest last
 	line      *line             // nil while there is none
 }
@@ -162,7 +164,8 @@ type Client struct {
 // With https://push.example/v1/dispatch the fleet is asked where to connect.
 func New(url string, o Options) *Client {
 	c := &Client{url: url, options: o, random: rand.N[time.Duration], newest: o.Pos, passed: o.Pos, handled: o.Pos, acked: o.Pos,
-		groups: map[string]*group{}, removed: map[string]*group{}, unheld: map[string]bool{}}
+		groups: map[string]*group{}, removed: map[string]*group{}, unheld: map[string]bool{},
+		refused: map[string]*group{}, positions: map[string]string{}}
 	c.changed.L = &c.mu
 	return c
 }

@@ -72,7 +72,7 @@ func (c *Client) Bind(ctx context.Context, name string) error {
 func (c *Client) Unbind(name string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if g := cmp.Or(c.groups[name], c.removed[name]); g != nil {
+	if g := cmp.Or(c.groups[name], c.removed[name], c.refused[name]); g != nil {
 		g.bound = false
 		c.release(g)
 	}
@@ -85,6 +85,7 @@ func (c *Client) hold(name string) *group {
 	if isNew {
 		g = &group{name: name, settled: make(chan struct{})}
 		c.groups[name] = g
+		delete(c.refused, name)
 		delete(c.removed, name) // the new holder replaces the subscriptions that the removal has ended
 	}
 	if l := c.line; l != nil && (isNew || g.removed) {
@@ -101,10 +102,11 @@ func (c *Client) release(g *group) {
 	if c.removed[g.name] == g {
 		delete(c.removed, g.name)
 	}
-	if c.groups[g.name] != g {
+	if c.groups[g.name] != g && c.refused[g.name] != g {
 		return
 	}
 	delete(c.groups, g.name)
+	delete(c.refused, g.name)
 	g.settle(fmt.Errorf("%s: left the group before the join completed", g.name))
 	if l := c.line; l != nil {
 		l.tasks.Go(func() { c.leave(l, g.name) })
@@ -136,6 +138,7 @@ func (c *Client) resumable() (values []string, groups []*group) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	clear(c.unheld)
+	clear(c.refused)
 	left := resumeBytesMax
 	for _, g := range c.sortedGroups() {
 		g.offered = true
@@ -270,6 +273,8 @@ func (c *Client) join(l *line, g *group) {
 		g.settle(fmt.Errorf("%s: %w", g.name, answer.err()))
 		if g.known && answer.Reason == "removed" {
 			c.setAside(g)
+		} else {
+			c.refused[g.name] = g
 		}
 		if g.known {
 			c.enqueue(groupGap(cmp.Or(answer.Reason, fmt.Sprint(answer.Code)), g))
@@ -333,6 +338,7 @@ func (c *Client) recheck(l *line, renewal frame) {
 // the frame is for handlers. The caller holds c.mu.
 func (c *Client) address(f *frame) bool {
 	gap := f.Type == "gap"
+	c.notePosition(f)
 	switch {
 	case gap && f.Group == "":
 		f.to = c.sortedGroups()

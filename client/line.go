@@ -58,6 +58,7 @@ type frame struct {
 	Crowded bool            `json:"crowded"`
 
 	Subscribed []int `json:"subscribed"` // 1 for each group of the request that was joined; nil from release 0.2.0
+	AllGPos    bool  `json:"all_gpos"`   // the node has accepted the parameter gpos
 
 	list  *Members // of its group after the frame, if the frame changes it
 	to    []*group // whose subscriptions get the frame

@@ -132,7 +132,8 @@ func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Dur
 	}
 	var requested []*group
 	query["subscribe"], requested = c.resumable()
-	if len(requested) > 0 && !c.wantsPresence() {
+	query["gpos"] = c.otherPositions(query["subscribe"])
+	if !c.wantsPresence() {
 		query.Set("gaps", "lost")
 	}
 	if c.joining(requested) {
@@ -182,6 +183,9 @@ func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Dur
 func (c *Client) serve(l *line, hello frame) {
 	context.AfterFunc(l.ctx, func() { c.update(func() {}) })
 	c.update(func() {
+		if !hello.AllGPos {
+			clear(c.positions) // this connection would not keep them current
+		}
 		if !l.unacked {
 			c.acked = cmp.Or(hello.Pos, c.acked) // the node knows its own
 		}

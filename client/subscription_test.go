@@ -184,3 +184,14 @@ func TestRemovedSubscriptionContinuesOnlyAfterAGap(t *testing.T) {
 		l.say(`{"type":"error","ref":1,"code":"group","reason":"removed"}`)
 	})
 }
+
+func TestClosingARefusedSubscriptionUnsubscribes(t *testing.T) {
+	inWorld(t, Options{}, func(w *world) {
+		l := w.line()
+		l.hello("")
+		s := w.Subscribe("staff", SubscriptionOptions{})
+		same(t, l.answer("staff"), "bind staff")
+		s.Close()
+		same(t, l.answer(), "unbind staff")
+	})
+}
