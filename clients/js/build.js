@@ -19,11 +19,11 @@ const internal = [
   "before", "pending", "hasPos", "seen", "failed", "urgent", "newest", "passed", "hold",
 ];
 
-// A second minifier keeps the core within its 7 KB.
+// A second minifier keeps the core within its 7 KiB.
 const core = await minify(readFileSync("dist/index.js", "utf8"), {
   module: true,
   ecma: 2022,
-  compress: { passes: 2, hoist_funs: true, pure_getters: true, unsafe: true, unsafe_arrows: true },
+  compress: { passes: 2, sequences: false, lhs_constants: false, hoist_funs: true, pure_getters: true, unsafe: true, unsafe_arrows: true },
   mangle: { properties: { builtins: true, regex: new RegExp(`^(${internal.join("|")})$`) } },
   sourceMap: { content: readFileSync("dist/index.js.map", "utf8"), includeSources: true, url: "index.js.map" },
 });

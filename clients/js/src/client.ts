@@ -380,8 +380,8 @@ export class Client implements Connection {
     if (!this.#token && this.#query.includes("guest=1")) return; // the node keeps nothing for a guest
     if (this.#send) {
       this.#send({ type: "ack", pos: this.pos });
-    } else if (coversStore(this.pos)) { // the position of a short poll is an acknowledgement
-      void this.#askByRequest({ last: this.pos, poll: 1 }).then(({ code }) => {
+    } else if (coversStore(this.pos)) { // a node of release 0.6.0 or earlier takes this for a short poll
+      void this.#askByRequest({ last: this.pos, poll: 1, ack: "only" }).then(({ code }) => {
         if (code) this.#acked = ""; // the next heartbeat tries again
       });
     }

@@ -53,6 +53,8 @@ export class Groups {
   readonly #rooms: Extension;
   #requested: Group[] = []; // by the current request, in its order
   readonly #unheld = new Set<string>(); // groups whose messages have arrived without a subscription
+  readonly #refused = new Set<string>(); // the node counts the connection as unserved until it unsubscribes from these groups
+  readonly #positions = new Map<string, string>(); // of broadcasts (""), and of the groups that have no subscription
   #closed = false;
 
   constructor(inbox: Inbox, handlers: SubscriptionOptions & Extension, link: Link) {
@@ -105,6 +107,7 @@ export class Groups {
     const list: string[] = [];
     this.#requested = [];
     this.#unheld.clear();
+    this.#refused.clear();
     for (const group of this.#groups.values()) {
       group.offered = byRequest;
       group.deferred = byRequest && this.#rooms.defers?.(group.name);
@@ -120,9 +123,12 @@ export class Groups {
       list.push(parameter);
       this.#requested.push(group);
     }
-    if (!list.length) return list;
-    if (this.#requested.every(isJoining)) list.push("joining=1");
-    if (byRequest) list.push("reasons=1");
+    if (list.length && this.#requested.every(isJoining)) list.push("joining=1");
+    if (list.length && byRequest) list.push("reasons=1");
+    for (const [name, gpos] of this.#positions.set("", this.#positions.get("") ?? "")) {
+      const parameter = "gpos=" + encodeURIComponent(`${name}@${gpos}`);
+      if (!name || (list.join() + parameter).length < bytesMax) list.push(parameter);
+    }
     // Only onPresence needs a gap for missed join and leave frames.
     if (!this.#everybody().some(listener => listener.handlers?.onPresence)) list.push("gaps=lost");
     return list;
@@ -161,6 +167,9 @@ export class Groups {
       this.#gap("groups", [removed]);
     }
     const group = this.#groups.get(name);
+    if (frame.type === "hello" && !frame.all_gpos) this.#positions.clear(); // this connection would not keep them current
+    if (frame.gpos && !group) this.#positions.set(name, frame.gpos);
+    else if (frame.gpos !== undefined || frame.reason === "removed") this.#positions.delete(name);
     if (frame.type === "gap" && name) {
       if (frame.reason === "removed") {
         if (group?.joined) this.#settle(group, { ...frame, code: "removed" });
@@ -207,6 +216,7 @@ export class Groups {
     group.holders.add(holder);
     if (group.joined && !group.removed && !this.#closed) return Promise.resolve();
     this.#removed.delete(group.name); // the new holder replaces the subscriptions that the removal has ended
+    this.#refused.delete(group.name);
     this.#groups.set(group.name, group);
     const promise = new Promise<void>((resolve, reject) => group.waiting.push(error => {
       // Only a refusal may count as an unhandled rejection: many callers do not wait for bind.
@@ -223,11 +233,14 @@ export class Groups {
     group.holders.delete(holder);
     if (group.holders.size) return;
     if (this.#removed.get(group.name) === group) this.#removed.delete(group.name);
-    if (!this.#wanted(group)) return;
+    const refused = this.#refused.delete(group.name);
+    if (!this.#wanted(group) && !refused) return;
     finish(group);
     this.#groups.delete(group.name);
     void this.#link.ask({ type: "unbind", group: group.name, keep_followed: true }).then(({ code }) => {
-      if (String(code).startsWith("no_") && this.#requested.includes(group)) this.#link.reconnect(); // the request holds the group
+      if (!String(code).startsWith("no_") || !this.#requested.some(({ name }) => name === group.name)) return;
+      if (group.received) this.#positions.set(group.name, group.received); // a token or a back end may keep the connection in the group
+      this.#link.reconnect(); // the request holds the group
     });
   }
 
@@ -259,6 +272,8 @@ export class Groups {
         group.removed = true;
         group.received = ""; // a replay from this position would include the time outside the group
         this.#removed.set(group.name, group);
+      } else {
+        this.#refused.add(group.name);
       }
       if (group.joined) this.#gap(reason === "removed" ? reason : String(code), [group]);
     }

@@ -12,6 +12,7 @@ export interface Frame {
   /** Marks a gap of the client that concerns only stored messages, so that the history can fill it. */
   onlyStored?: boolean;
   after?: string;
+  all_gpos?: boolean;
   subscribed?: number[];
   refused?: Record<string, number[]>;
   id?: string;
@@ -61,6 +62,12 @@ export interface Extension {
 export interface Filling {
   /** The handlers fetch the missed stored messages themselves. */
   fills?: boolean;
+}
+
+/** The option through which `pushfleet/react` continues a connection or a subscription that it has closed. It is not public. */
+export interface Continuing {
+  /** The same object for each connection, or each subscription, of one view. */
+  view?: object;
 }
 
 export interface Events {

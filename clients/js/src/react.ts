@@ -1,6 +1,8 @@
 // React hooks. Each effect releases exactly its own share, so StrictMode's second mount changes nothing.
+// React can also stop the effects of a view and keep its state, as <Activity> does, so the next effect continues the last.
 import { useEffect, useRef, useState } from "react";
 import type { Options, PushError, State, Why } from "./index.js";
+import type { Continuing } from "./lines.js";
 import { connect, type Member, type Room, type RoomConnection, type RoomOptions } from "./rooms.js";
 
 /** Gives effects the value of the latest render without restarting them. */
@@ -31,6 +33,7 @@ export function useConnection(url: string | null, options: Partial<Options> = {}
   const [status, setStatus] = useState<ConnectionStatus & { url: string }>();
   const [logins, setLogins] = useState(0);
   const opened = useRef(false);
+  const previous = useRef<{ login: string; pos: string; view: object }>(undefined);
   const hasToken = !!options.token || !!options.refreshCookie;
   // Before the first login, each render asks whether there is a token now.
   useEffect(() => {
@@ -44,10 +47,15 @@ export function useConnection(url: string | null, options: Partial<Options> = {}
     return () => { render.abort(); };
   });
   useEffect(() => {
+    const login = JSON.stringify([url, hasToken, logins]);
+    if (login !== previous.current?.login) previous.current = undefined;
     if (url === null) return undefined;
     opened.current = false;
+    const view = previous.current?.view ?? {};
     const connection = connect(url, {
       ...latest.current,
+      ...{ view } satisfies Continuing,
+      pos: previous.current?.pos ?? latest.current.pos,
       token: latest.current.token && (signal => latest.current.token?.(signal) ?? null),
       refreshCookie: latest.current.refreshCookie && (signal => latest.current.refreshCookie?.(signal)),
       get onMessage() { return latest.current.onMessage; }, // without a handler, messages are not acknowledged
@@ -62,7 +70,9 @@ export function useConnection(url: string | null, options: Partial<Options> = {}
     });
     setStatus({ url, connection, state: connection.state });
     return () => {
+      const ended = connection.state === "closed"; // for example, because the user has changed
       connection.close();
+      previous.current = ended ? undefined : { login, pos: connection.pos, view };
       setStatus(undefined);
     };
   }, [url, latest, hasToken, logins]);
@@ -84,12 +94,14 @@ export interface SubscriptionStatus {
  */
 export function useSubscription(connection: RoomConnection | undefined, group: string | null, options: RoomOptions): SubscriptionStatus {
   const latest = useLatest(options);
-  const previous = useRef<{ group: string; pos: string }>(undefined);
+  const previous = useRef<{ group: string; pos: string; view: object }>(undefined);
   const [status, setStatus] = useState<SubscriptionStatus & { group: string }>();
   useEffect(() => {
     if (group !== previous.current?.group) previous.current = undefined;
     if (!connection || group === null) return undefined;
+    const view = previous.current?.view ?? {};
     const subscription = connection.subscribe(group, {
+      ...{ view } satisfies Continuing,
       pos: previous.current?.pos ?? latest.current.pos,
       history: latest.current.history,
       get onMessage() { return latest.current.onMessage; }, // without a handler, messages are not acknowledged
@@ -105,7 +117,7 @@ export function useSubscription(connection: RoomConnection | undefined, group: s
     return () => {
       mounted = false;
       subscription.close();
-      previous.current = { group, pos: subscription.pos };
+      previous.current = { group, pos: subscription.pos, view };
       setStatus(undefined);
     };
   }, [connection, group, latest]);

@@ -2,8 +2,8 @@
 import { failure, rethrow } from "./errors.js";
 import { fetchPage, type PageRequest, type Template } from "./history.js";
 import { connect as connectCore, type Connection, type Message, type Options, type SocketClass, type Subscription, type SubscriptionOptions } from "./index.js";
-import type { Ask, Extension, Filling, Frame } from "./lines.js";
-import { withHistory, withMissed } from "./views.js";
+import type { Ask, Continuing, Extension, Filling, Frame } from "./lines.js";
+import { Delivered, withHistory, withMissed } from "./views.js";
 
 export { streamText, type SavedText, type TextOptions, type TextStream } from "./views.js";
 
@@ -132,7 +132,6 @@ function delayed(Socket: SocketClass, complete: (url: string) => Promise<string>
 
 class Rooms {
   readonly groups = new Map<string, Group>();
-  readonly ids: string[] = []; // the newest first
   ask!: Ask;
   reconnect!: () => void;
   /** Stands for the open WebSocket; undefined without one. */
@@ -143,7 +142,8 @@ class Rooms {
   #polls = false;
   readonly #turns = new Map<string, Promise<unknown>>(); // by group: its last bind or unbind, until that is sent
 
-  constructor(readonly report: (error: Error & { code: string }) => void) {}
+  /** @param ids of this client's connections, the newest first */
+  constructor(readonly ids: string[], readonly report: (error: Error & { code: string }) => void) {}
 
   /** Adds tokens and requests for lists to the subscriptions in a URL. */
   async complete(url: string, byRequest: boolean): Promise<string> {
@@ -252,7 +252,10 @@ class Rooms {
 
 /** Connects like the core's `connect`. The connection's subscriptions have the features of rooms. */
 export function connect(url: string, options: Partial<Options> = {}): RoomConnection {
-  const rooms = new Rooms(error => {
+  const earlier: { ids?: string[] } = (options as Continuing).view ?? {};
+  earlier.ids ??= [];
+  const inheritedId = earlier.ids[0];
+  const rooms = new Rooms(earlier.ids, error => {
     try {
       (options.onError ?? console.error)(error);
     } catch (thrown) {
@@ -297,7 +300,11 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
     const pos = handlers.history && handlers.pos?.startsWith("~") ? undefined : handlers.pos;
     const wrapped = (wrappers: SubscriptionOptions): Room => join(name, { ...handlers, ...wrappers, pos, fills: true });
     const isOwn = (message: Frame): boolean => rooms.ids.includes(message.except ?? "");
-    if (handlers.history) return withHistory(wrapped, handlers, () => closed, isOwn);
+    if (handlers.history) {
+      const view: { delivered?: Delivered } = (handlers as Continuing).view ?? {};
+      view.delivered ??= new Delivered(name);
+      return withHistory(wrapped, handlers, () => closed, isOwn, view.delivered);
+    }
     // The part after "~" is the connection's position, EPOCH-N-USER-GROUPS.
     const storeSeq = Number(handlers.pos?.split("~")[1]?.split("-")[3]);
     if (!storeSeq) return join(name, handlers);
@@ -349,7 +356,7 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
     bind: core.bind, unbind: core.unbind, up: core.up, check: core.check, subscribe,
     get state() { return core.state; },
     get pos() { return core.pos; },
-    get id() { return rooms.ids[0]; },
+    get id() { return rooms.ids[0] === inheritedId ? undefined : rooms.ids[0]; },
     close() {
       closed = true;
       rooms.socket = undefined;

@@ -25,11 +25,15 @@ function inTurn(): (task: () => Promise<void>) => Promise<void> {
 }
 
 /** Recognizes the messages that a view has delivered, from the history or live. */
-class Delivered {
+export class Delivered {
   readonly #recent = new Map<number | string, Pick<Message, "storeSeq" | "time">>();
   #time = 0; // of the message at `after`
   /** The position in the store up to which all lines were delivered. Later lines are among the recent messages. */
   after = 0;
+  /** The history was read once. From then on, the page has shown its own lines, which the publisher sends with `except`. */
+  loaded = false;
+
+  constructor(readonly group: string) {}
 
   isRecent({ id, storeSeq }: Message): boolean {
     return this.#recent.has(id ?? storeSeq ?? 0);
@@ -57,18 +61,17 @@ class Delivered {
   }
 }
 
-/** Subscribes with handlers that get the group's history first, and the missed part of it after each gap. */
-export function withHistory<T extends WithHistory>(subscribe: (handlers: SubscriptionOptions) => T, options: SubscriptionOptions, disconnected: () => boolean, isOwn: (message: Message) => boolean): T {
-  const turn = inTurn(), delivered = new Delivered(), failed = new Set<number | undefined>();
+/** Subscribes with handlers that get the group's history first, and the missed part of it after each gap. `delivered` may be from an earlier subscription. */
+export function withHistory<T extends WithHistory>(subscribe: (handlers: SubscriptionOptions) => T, options: SubscriptionOptions, disconnected: () => boolean, isOwn: (message: Message) => boolean, delivered = new Delivered("")): T {
+  const turn = inTurn(), failed = new Set<number | undefined>();
   const owed = new WeakSet<Gap>(); // gaps whose report has failed, which a retry could not tell from the history
   let current = false, closed = false;
-  let loaded = false; // from then on, the page has shown its own lines, which the publisher sends with `except`
   let failedAfter: number | undefined; // the position before the first message of the history whose handler has failed
   const stopped = (): boolean => closed || disconnected();
 
   async function deliver(message: Message): Promise<void> {
     if (stopped() || delivered.isRecent(message) || delivered.isEarlier(message) && !failed.has(message.storeSeq)) return;
-    if (!loaded || !isOwn(message)) await options.onMessage?.(message);
+    if (!delivered.loaded || !isOwn(message)) await options.onMessage?.(message);
     delivered.add(message);
   }
 
@@ -96,11 +99,12 @@ export function withHistory<T extends WithHistory>(subscribe: (handlers: Subscri
   }
 
   async function load(): Promise<void> {
+    if (delivered.loaded) await fill({ type: "gap", reason: "groups", groups: [delivered.group], onlyStored: true }).catch(rethrow);
     while (!current && !stopped()) {
       const page = await readPage();
       if (page) await deliverPage(page);
     }
-    loaded = true;
+    delivered.loaded ||= current;
   }
 
   /** Reports whether the store has deleted lines before the view got them. It deletes the oldest lines first. */
@@ -146,6 +150,7 @@ export function withHistory<T extends WithHistory>(subscribe: (handlers: Subscri
     },
     close() {
       closed = true;
+      delivered.after = failedAfter ?? delivered.after;
       room.close();
     },
   };

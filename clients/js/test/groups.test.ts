@@ -87,3 +87,28 @@ test("closing a replaced subscription does not end the one that has replaced it"
   await settle();
   assert.deepEqual(seen, [1]);
 }));
+
+test("closing a refused group unsubscribes from it", inWorld(async w => {
+  await w.connect().clock.pass(0);
+  w.socket.hello();
+  const room = w.push.subscribe("staff", {}), refusals = Promise.allSettled([room.ready, w.push.bind("board")]);
+  await answer(w, "staff", "board");
+  await refusals;
+  room.close();
+  w.push.unbind("board");
+  assert.deepEqual(await answer(w), ["unbind staff", "unbind board"]);
+}));
+
+test("broadcasts and the groups of the token are resumed, as long as the node keeps their positions", inWorld(async w => {
+  const positionsAfter = async (...frames: object[]): Promise<string[]> => {
+    for (const frame of frames) w.socket.say(frame);
+    w.socket.end();
+    await w.next();
+    return new URL(w.socket.url).searchParams.getAll("gpos");
+  };
+  const hello = { type: "hello", all_gpos: true };
+  await w.connect().clock.pass(0);
+  assert.deepEqual(await positionsAfter(hello, { gpos: "1", data: 0 }, { type: "position", group: "a", gpos: "2" }, { group: "b", gpos: "3", data: 0 }), ["@1", "a@2", "b@3"]);
+  assert.deepEqual(await positionsAfter(hello, { type: "position", group: "a", gpos: "" }, { type: "gap", group: "b", reason: "removed" }), ["@1"]);
+  assert.deepEqual(await positionsAfter({ type: "hello" }), ["@"]);
+}));

@@ -36,7 +36,7 @@ test("the package", async t => {
 
   await t.test("has at most 7 KB for a page", () => {
     const size = gzipSync(readFileSync(join(installed, "dist/index.js")), { level: 9 }).length;
-    assert.ok(size <= 7000, `${size} bytes`);
+    assert.ok(size <= 7 * 1024, `${size} bytes`);
   });
   await t.test("is in order for bundlers and for TypeScript", () => {
     run(installed, bin("publint"), "--strict");

@@ -101,6 +101,40 @@ test("subscriptions in a browser", { ...needsNode, ...needsBrowser }, async t =>
     await shows(tab, "open");
   });
 
+  await t.test("a view that returns keeps its lines, and gets what it has missed", async t => {
+    const storing = await Pushd.start(t, "--inbox", "1", "--knob", "groups.history=room:*");
+    const line = (data: string, except?: unknown): Promise<unknown> => storing.api("POST", "send", { group: "room:1", class: "stored", data, except });
+    const direct = (data: number): Promise<unknown> => storing.api("POST", "send", { user: "ann", data });
+    await line("a");
+    const tab = await open(t, browser, `
+      import { Activity, StrictMode, useState } from "react";
+      import { createRoot } from "react-dom/client";
+      import { useConnection, useSubscription } from "pushfleet/react";
+      function View() {
+        const [lines, setLines] = useState(""), [own, setOwn] = useState("");
+        const { connection } = useConnection("http://${storing.clients}/connect?user=ann", { onMessage: m => m.group || setOwn(s => s + m.data) });
+        useSubscription(connection, "room:1", { history: true, onMessage: m => setLines(s => s + m.data) });
+        window.connection = connection;
+        return <p>{lines} {own}</p>;
+      }
+      const root = createRoot(document.querySelector("main"));
+      window.show = mode => root.render(<StrictMode><Activity mode={mode}><View /></Activity></StrictMode>);
+      show("visible");`, () => "");
+    await shows(tab, "a ");
+    await line("the page shows its own lines itself", await tab.evaluate("connection.id"));
+    await line("b");
+    await direct(1);
+    await shows(tab, "ab 1");
+    await tab.evaluate('show("hidden")');
+    await until("the view has left", async () => !(await storing.api("GET", "users/ann"))["online"]);
+    await line("c");
+    await direct(2);
+    await tab.evaluate('show("visible")');
+    await shows(tab, "abc 12");
+    await line("d");
+    await shows(tab, "abcd 12");
+  });
+
   await t.test("hooks under StrictMode", async t => {
     const wire = await Wire.start(t, node.clients);
     const join = async (user: string): Promise<() => void> => {
