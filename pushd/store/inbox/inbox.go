@@ -10,6 +10,7 @@
 //	msglog       appending messages, and reading them as they are stored
 //	digest       which users and groups the deleted messages were for
 //	provision    creating the streams, and their retention limits
+//	surplus      which messages are beyond inbox.messages_max
 //	streams      names, formats and requests of JetStream
 package inbox
 
@@ -142,6 +143,7 @@ func assemble(c Config, gateway bool) (*Inbox, error) {
 		return nil, fmt.Errorf("inbox: %w", err)
 	}
 	b := &Inbox{Client: client, config: c}
+	c.Provision.PauseWrites = func(ctx context.Context, change func(context.Context)) { b.Writer.PauseWrites(ctx, change) }
 	b.Provisioner = provision.New(client, c.Provision)
 	b.Log = msglog.New(client, b.Provisioner, msglog.Config{Arrived: b.arrived, From: c.From, Since: c.Since, Losses: c.Losses,
 		Rewound: b.rewound, Restored: b.restored, Damaged: c.Refetch, Polled: b.polled, Read: b.read})

@@ -1,6 +1,7 @@
 package inboxtest
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -90,8 +91,9 @@ func Defaults(t testing.TB, conn *nats.Conn, knobs ...string) inbox.Config {
 	return inbox.Config{
 		Streams: streams.Config{Conn: conn, Replicas: 1, Knobs: declared, Log: slog.New(slog.DiscardHandler)},
 		Provision: provision.Config{
-			Outgrown:  func() bool { return false },
-			Authority: func(string) provision.Authority { return provision.MaySet },
+			PauseWrites: func(ctx context.Context, change func(context.Context)) { change(ctx) },
+			Outgrown:    func() bool { return false },
+			Authority:   func(string) provision.Authority { return provision.MaySet },
 		},
 		Events: store.Events{
 			Settled:  func(uint32, store.WriteResult) {},

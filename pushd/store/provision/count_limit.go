@@ -50,3 +50,34 @@ func (p *Provisioner) raiseCountLimit(ctx context.Context, old *jetstream.Stream
 	}
 	return info, nil
 }
+
+// lowerServerLimit gives a stream a configuration with which the server keeps fewer messages per user.
+//
+// The server first counts each subject's surplus, and then deletes that many messages, even if a write has deleted the
+// surplus meanwhile. So all nodes hold their writes back. They do that only for a short time, and the metadata gives
+// every earlier position a gap unless the server has finished by then.
+func (p *Provisioner) lowerServerLimit(ctx context.Context, old *jetstream.StreamInfo, want jetstream.StreamConfig) (info *jetstream.StreamInfo, err error) {
+	inTime := false
+	p.config.PauseWrites(ctx, func(paused context.Context) {
+		info, err = p.find(ctx, streams.Messages)
+		if err != nil {
+			return
+		}
+		unsure := want
+		unsure.Metadata = streams.WithEntry(want.Metadata, metaBefore, fmt.Sprintf(beforeFormat, -1, info.State.LastSeq+1))
+		if !identical(&info.Config, &old.Config) {
+			err = errChanged
+			return
+		}
+		var s jetstream.Stream
+		s, err = p.client.JS.UpdateStream(ctx, unsure) // a repeated request could succeed before the deletions end
+		if err == nil {
+			inTime = paused.Err() == nil || s.CachedInfo().State.LastSeq == info.State.LastSeq
+			info = s.CachedInfo()
+		}
+	})
+	if err != nil || !inTime {
+		return info, err
+	}
+	return p.replace(ctx, info, want)
+}

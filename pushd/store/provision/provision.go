@@ -26,6 +26,8 @@ type Config struct {
 	Evicted func()
 	// Generation returns that of the keepers' record. It may be nil.
 	Generation func() uint64
+	// PauseWrites is msglog.Writer.PauseWrites.
+	PauseWrites func(ctx context.Context, change func(context.Context))
 }
 
 // Provisioner configures the streams of one shard. Only one goroutine may call Open and Reconcile.

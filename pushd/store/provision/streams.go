@@ -132,6 +132,8 @@ func (p *Provisioner) update(ctx context.Context, old *jetstream.StreamInfo, wan
 		return old, nil
 	case want.MaxMsgsPerSubject > old.Config.MaxMsgsPerSubject:
 		return p.raiseCountLimit(ctx, old, want)
+	case want.MaxMsgsPerSubject < old.Config.MaxMsgsPerSubject && want.Name == streams.Messages:
+		return p.lowerServerLimit(ctx, old, want)
 	}
 	return p.replace(ctx, old, want)
 }
