@@ -67,15 +67,15 @@ func (b *batch) subject(key uint64) []byte {
 	return subject
 }
 
-// encode returns the segment's file, with at most the newest keep messages of each subject.
-func (b *batch) encode(keep int) []byte {
+// encode returns the segment's file.
+func (b *batch) encode() []byte {
 	keys := slices.Sorted(slices.Values(b.keys)) // reads may still use the batch
 	file := make([]byte, 0, len(b.records)+12*len(b.keys)+footerBytes)
 	index := make([]byte, 0, 8*len(b.keys))
 	for rest := keys; len(rest) > 0; {
 		same := b.nextSubject(rest)
 		index = le.AppendUint64(index, same[0]>>32<<32|uint64(len(file)))
-		file = b.appendBlock(file, same[max(0, len(same)-keep):])
+		file = b.appendBlock(file, same)
 		rest = rest[len(same):]
 	}
 	blocksEnd := len(file)
@@ -144,4 +144,23 @@ func (b *batch) find(hash uint32, subject string) *block {
 			found.entries = append(found.entries, entry{seq, int64(uint32(key)) + recordHead + int64(len(name)), int64(len(body))})
 		}
 	}
+}
+
+// addSegment appends the messages of a segment that continues the batch. file is the segment's content.
+func (b *batch) addSegment(s *segment, file []byte, omit func(seq uint64, subject string) bool) error {
+	b.upto = s.upto
+	b.newest = max(b.newest, s.newest)
+	return s.eachBlock(file, func(from *block) error {
+		for _, e := range from.entries {
+			if omit(e.seq, from.subject) {
+				continue
+			}
+			m, err := from.message(e)
+			if err != nil {
+				return err
+			}
+			b.addMessage(from.subject, &m)
+		}
+		return nil
+	})
 }

@@ -30,8 +30,7 @@ type builder struct {
 	*Copy
 	loaded    bool
 	lacksRoom bool
-	refreshed uint64 // the position from which refresh continues
-	compacted int64  // the size after refresh has last reached the end; tiny messages are larger than in the log
+	compacted compaction
 }
 
 // Run keeps the files up to date until ctx is done.
@@ -93,27 +92,27 @@ func (b *builder) step(ctx context.Context) (again bool, err error) {
 	} else {
 		b.status.Store(nil)
 	}
-	var next *batch
-	switch missingUpto := b.missingUpto(); {
-	case missingUpto > b.contents.upto:
-		next, err = b.scan(ctx, b.contents.upto, missingUpto, nil)
-		if err == nil && len(next.records) < b.config.SegmentBytes && next.after == b.contents.end() && b.tail.prepend(next) {
-			return false, nil
+	if b.isWasteful(info) {
+		if err := b.compact(ctx, info); err != nil {
+			return false, err
 		}
-	case b.isWasteful(info):
-		next, err = b.refresh(ctx)
 	}
-	if next == nil || err != nil {
+	missingUpto := b.missingUpto()
+	if missingUpto <= b.contents.upto {
+		return false, nil
+	}
+	next, err := b.scan(ctx, b.contents.upto, missingUpto)
+	if err != nil || len(next.records) < b.config.SegmentBytes && next.after == b.contents.end() && b.tail.prepend(next) {
 		return false, err
 	}
-	return true, b.write(next, keptOf(info))
+	return true, b.write(next)
 }
 
 // writeTail writes the tail's full batch, even if the copy lacks earlier messages. Those are then all that must be read
 // from the log again, which takes longer than storing them.
 func (c *Copy) writeTail() error {
 	if b := c.tail.takeFull(c.contents.end()); b != nil {
-		return c.write(b, keptOf(c.log.Info()))
+		return c.write(b)
 	}
 	return nil
 }
@@ -182,53 +181,20 @@ func (b *builder) missingRoom(info *jetstream.StreamInfo) int64 {
 	return min(reserveMax, total/5) + max(0, size-b.contents.bytes()) - free
 }
 
-// isWasteful reports whether the segments hold too many messages that newer ones of their subject have displaced.
-func (b *builder) isWasteful(info *jetstream.StreamInfo) bool {
-	limit := 2 * int64(info.State.Bytes)
-	if most := info.Config.MaxBytes; most > 0 {
-		limit = min(limit, most+most/8)
-	}
-	size := b.contents.bytes()
-	b.compacted = min(b.compacted, size)
-	return size > max(limit, b.compacted+b.compacted/8)+2*int64(b.config.SegmentBytes)
-}
-
-// refresh copies the range of the next segments from the log again.
-func (b *builder) refresh(ctx context.Context) (*batch, error) {
-	segments := b.contents.segments
-	segments = segments[max(0, slices.IndexFunc(segments, func(s *segment) bool { return s.after >= b.refreshed })):]
-	next, err := b.scan(ctx, segments[0].after, b.contents.upto, segments)
-	if err != nil {
-		return nil, err
-	}
-	b.refreshed = next.upto
-	if next.upto == b.contents.upto {
-		b.compacted = b.contents.bytes()
-	}
-	return next, nil
-}
-
 var errBatchFull = errors.New("the batch is full")
 
-// scan reads the log after a position, until it has a segment or has reached upto. If the batch is to replace
-// segments, it ends where one of them does.
-func (c *Copy) scan(ctx context.Context, after, upto uint64, replaced []*segment) (*batch, error) {
+// scan reads the log after a position, until it has a segment or has reached upto.
+func (c *Copy) scan(ctx context.Context, after, upto uint64) (*batch, error) {
 	b := newBatch(after)
 	var m store.Message
 	err := c.client.Scan(ctx, streams.Range{Stream: streams.Messages, After: after, Upto: upto}, func(r *streams.Record) error {
-		for ; len(replaced) > 0 && r.Seq > replaced[0].upto; replaced = replaced[1:] {
-			if len(b.records) >= c.config.SegmentBytes/2 {
-				b.upto = replaced[0].upto
-				return errBatchFull
-			}
-		}
 		if err := c.writeTail(); err != nil {
 			return err
 		}
 		m.Seq, m.Time = r.Seq, max(0, streams.FirstStored(r.Header, r.Time).UnixMilli())
 		streams.ReadMessage(&m, r.Subject, r.Header, r.Data)
 		b.add(r.Subject, &m, r.Time)
-		if replaced == nil && len(b.records) >= c.config.SegmentBytes {
+		if len(b.records) >= c.config.SegmentBytes {
 			return errBatchFull
 		}
 		return nil

@@ -87,29 +87,18 @@ func (c *Copy) eraseIn(s *segment, covers func(seq uint64, subject []byte) bool)
 	if err != nil {
 		return err
 	}
-	blocks, affected := make([]*block, len(s.index)), false
-	for i := range blocks {
-		b, err := s.block(i, file)
-		if err != nil {
-			return err
-		}
-		for len(b.entries) > 0 && covers(b.entries[0].seq, []byte(b.subject)) {
-			b.entries, affected = b.entries[1:], true
-		}
-		blocks[i] = b
-	}
-	if !affected {
+	isErased := func(seq uint64, subject string) bool { return covers(seq, []byte(subject)) }
+	affected := false
+	err = s.eachBlock(file, func(b *block) error {
+		affected = affected || len(b.entries) > 0 && isErased(b.entries[0].seq, b.subject)
 		return nil
+	})
+	if err != nil || !affected {
+		return err
 	}
-	rest := &batch{span: s.span}
-	for _, b := range blocks {
-		for _, e := range b.entries {
-			m, err := b.message(e)
-			if err != nil {
-				return err
-			}
-			rest.addMessage(b.subject, &m)
-		}
+	rest := newBatch(s.after)
+	if err := rest.addSegment(s, file, isErased); err != nil {
+		return err
 	}
-	return c.write(rest, len(rest.keys))
+	return c.write(rest)
 }

@@ -115,14 +115,14 @@ func (c *Copy) sharesHistory(ctx context.Context, found *contents) (bool, error)
 }
 
 // write makes a batch a segment. It takes the place of all segments in its range.
-func (c *Copy) write(b *batch, keep int) error {
+func (c *Copy) write(b *batch) error {
 	if len(c.contents.segments) == 0 {
 		if err := c.writeLabel(c.contents.identity); err != nil {
 			return err
 		}
 	}
 	path := filepath.Join(c.config.Dir, b.fileName())
-	if err := durable.WriteFile(path, b.encode(keep), 0o600); err != nil {
+	if err := durable.WriteFile(path, b.encode(), 0o600); err != nil {
 		return err
 	}
 	s, err := openSegment(path)

@@ -179,8 +179,7 @@ func (c *Copy) answer(r *request) Result {
 	result, err := have.read(r, &head)
 	result.Complete = complete
 	if err != nil {
-		c.client.Log.Warn("inbox: the read copy of the store is damaged, and is built again", "err", err)
-		c.Discard()
+		c.discardDamaged(err)
 		return Result{}
 	}
 	return result
@@ -228,6 +227,11 @@ func (c *contents) read(r *request, head *batch) (Result, error) {
 func (c *Copy) Discard() {
 	c.stale.Store(true)
 	c.Wake()
+}
+
+func (c *Copy) discardDamaged(err error) {
+	c.client.Log.Warn("inbox: the read copy of the store is damaged, and is built again", "err", err)
+	c.Discard()
 }
 
 // Wake must be called after each poll of the log's state. It does not wait.

@@ -174,6 +174,20 @@ func (s *segment) block(i int, file []byte) (b *block, err error) {
 	return b, nil
 }
 
+// eachBlock calls each with every block, until the first error. file is the content of the segment.
+func (s *segment) eachBlock(file []byte, each func(*block) error) error {
+	for i := range s.index {
+		b, err := s.block(i, file)
+		if err == nil {
+			err = each(b)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 func (b *block) read(offset, n int64) ([]byte, error) {
 	if n >= 0 && offset >= 0 && offset+n <= int64(len(b.loaded)) {
 		return b.loaded[offset : offset+n : offset+n], nil

@@ -48,7 +48,7 @@ func TestSubjectsWithOneHashStayApart(t *testing.T) {
 		b = fmt.Sprint("push.u.", i*7919)
 		a, seen[hashOf(b)] = seen[hashOf(b)], b
 	}
-	c, err := contentsOf(t, batchOf(b, a, b, "push.u.x", a, b).encode(10))
+	c, err := contentsOf(t, batchOf(b, a, b, "push.u.x", a, b).encode())
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -60,7 +60,7 @@ func TestSubjectsWithOneHashStayApart(t *testing.T) {
 }
 
 func TestNoDamagedByteChangesAResult(t *testing.T) {
-	file := batchOf("push.u.a", "push.g.b", "push.u.a").encode(10)
+	file := batchOf("push.u.a", "push.g.b", "push.u.a").encode()
 	for i := range file {
 		file[i] ^= 0x41
 		c, err := contentsOf(t, file)
@@ -77,7 +77,7 @@ func TestNoDamagedByteChangesAResult(t *testing.T) {
 }
 
 func FuzzSegment(f *testing.F) {
-	f.Add(batchOf("push.u.a", "push.g.b", "push.u.a").encode(10))
+	f.Add(batchOf("push.u.a", "push.g.b", "push.u.a").encode())
 	f.Fuzz(func(t *testing.T, file []byte) {
 		if c, err := contentsOf(t, file); err == nil {
 			if got, _ := texts(c, "push.u.a"); len(got) > len(file) {

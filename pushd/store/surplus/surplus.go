@@ -1,0 +1,124 @@
+// Package surplus decides which messages of a user or group are beyond a limit on their number. It does no I/O.
+//
+// Whether a message is surplus depends only on the newer messages of its subject that are not surplus themselves. So
+// the decision is the same before, during and after the deletion of the surplus, in whatever order that happens.
+package surplus
+
+import (
+	"cmp"
+	"hash/maphash"
+	"math"
+	"slices"
+)
+
+// Always is the Upto of a limit that applies to future messages too.
+const Always = math.MaxUint64
+
+// Limit keeps the newest Keep of the messages that a subject has up to a position.
+type Limit struct {
+	Keep int32  `json:"keep"`
+	Upto uint64 `json:"upto"`
+}
+
+// Rule keeps the messages that all of its limits keep. The empty rule keeps everything.
+type Rule []Limit
+
+// KeepAt returns the lowest limit that applies to a position.
+func (r Rule) KeepAt(seq uint64) int32 {
+	keep := int32(math.MaxInt32)
+	for _, l := range r {
+		if seq <= l.Upto {
+			keep = min(keep, l.Keep)
+		}
+	}
+	return keep
+}
+
+// Counter follows the messages of one subject from the newest to the oldest. The zero value has seen none.
+type Counter struct {
+	used int32 // math.MaxInt32 minus the number of older messages that can still be kept
+}
+
+// Keeps counts the next older message, and reports whether a rule keeps it. Once it is false, it stays false.
+func (c *Counter) Keeps(r Rule, seq uint64) bool {
+	c.used = max(c.used, math.MaxInt32-r.KeepAt(seq))
+	if c.Full() {
+		return false
+	}
+	c.used++
+	return true
+}
+
+// Full reports whether all older messages are surplus.
+func (c *Counter) Full() bool { return c.used == math.MaxInt32 }
+
+// Message is the position of a message, and its approximate size in bytes.
+type Message struct {
+	Seq  uint64
+	Size int64
+}
+
+// List is sorted by position.
+type List []Message
+
+func (l List) search(seq uint64) (int, bool) {
+	return slices.BinarySearchFunc(l, seq, func(m Message, seq uint64) int { return cmp.Compare(m.Seq, seq) })
+}
+
+// Has reports whether the list has a position.
+func (l List) Has(seq uint64) bool {
+	_, found := l.search(seq)
+	return found
+}
+
+// Between returns the messages after one position and up to another.
+func (l List) Between(after, upto uint64) List {
+	from, _ := l.search(after + 1)
+	to, _ := l.search(upto + 1)
+	return l[from:to]
+}
+
+// Bytes returns the total size.
+func (l List) Bytes() (sum int64) {
+	for _, m := range l {
+		sum += m.Size
+	}
+	return sum
+}
+
+// Search finds the surplus of all subjects. It needs about 40 bytes per subject, and 16 per surplus message.
+type Search struct {
+	rule, deleted Rule
+	seeds         [2]maphash.Seed
+	subjects      map[subjectHash]counters
+	found         List
+}
+
+// subjectHash has 96 random bits, so two of 100 million subjects share one in fewer than 1 of 10^13 searches.
+type subjectHash [3]uint32
+
+type counters struct{ rule, deleted Counter }
+
+// NewSearch returns a search for the surplus of a rule. It omits the surplus of the rule deleted.
+func NewSearch(rule, deleted Rule) *Search {
+	return &Search{rule: rule, deleted: deleted, seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, subjects: map[subjectHash]counters{}}
+}
+
+// Add takes a message that is older than all messages of its subject so far.
+func (s *Search) Add(subject string, m Message) {
+	hash := maphash.String(s.seeds[0], subject)
+	key := subjectHash{uint32(hash), uint32(hash >> 32), uint32(maphash.String(s.seeds[1], subject))}
+	c := s.subjects[key]
+	kept := c.rule.Keeps(s.rule, m.Seq)
+	exists := c.deleted.Keeps(s.deleted, m.Seq)
+	s.subjects[key] = c
+	if exists && !kept {
+		s.found = append(s.found, m)
+	}
+}
+
+// Result returns the surplus.
+func (s *Search) Result() List {
+	slices.SortFunc(s.found, func(a, b Message) int { return cmp.Compare(a.Seq, b.Seq) })
+	return s.found
+}
