@@ -238,6 +238,10 @@ type RolloutInfo struct {
 	NowMS    Time          `json:"now_ms"`
 	Reached  []RolloutNode `json:"reached,omitempty"`
 	Baseline string        `json:"baseline,omitempty"` // the guard's figures on untouched nodes, medians
+
+	// Only the leader that has watched the rollout knows these.
+	Compared string `json:"compared,omitempty" added:"7"` // such as "unserved 26 %, other nodes 0.1 %"
+	Unjudged string `json:"unjudged,omitempty" added:"7"` // why harm to users may have gone unnoticed
 }
 
 // RolloutNode is one node that a rollout has reached.

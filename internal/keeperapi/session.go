@@ -1,5 +1,7 @@
 package keeperapi
 
+import "github.com/pushfleet/pushfleet/internal/chance"
+
 // A node keeps one session with the leader: GET /v1/session with
 // "Upgrade: pushfleet-session.v1", then one JSON object a line in both
 // directions. The node says hello and gets a Welcome, then all that it must
@@ -52,7 +54,24 @@ type Beat struct {
 	Figures map[string]float64 `json:"figures,omitempty"`
 	// Used are the tokens that let somebody in last, by name, at most UsedMax.
 	Used map[string]TokenUse `json:"used,omitempty"`
+	// Harms are what rollouts compare. Releases up to 0.6.0 send none, and judge their own users.
+	Harms []Harm `json:"harms,omitempty" added:"7"`
 }
+
+// Harm is the share of a node's users or requests that fare badly in one way.
+type Harm struct {
+	Kind string `json:"kind"`          // HarmUnserved, HarmSilent, or the name of some requests, such as "messages"
+	App  string `json:"app,omitempty"` // "" stands for all applications
+	chance.Share
+	Usual float64 `json:"usual,omitempty"` // the ratio over about the last minute
+	Text  string  `json:"text,omitempty"`  // what happens to most of them, such as "lose messages"
+}
+
+// The kinds of Harm that count users.
+const (
+	HarmUnserved = "unserved"
+	HarmSilent   = "silent"
+)
 
 // UsedMax bounds the tokens of one Beat.
 const UsedMax = 32

@@ -175,7 +175,7 @@ type RolloutStart struct {
 	Guard   string   `json:"guard,omitempty"`
 	ForMS   int64    `json:"for_ms,omitempty"`
 	IfRev   *uint64  `json:"if_rev,omitempty"`
-	// Intended keeps the rollout running although a critical incident begins on a changed node.
+	// Intended keeps the rollout running although it hurts users.
 	Intended bool `json:"intended,omitempty" added:"6"`
 }
 
@@ -232,6 +232,15 @@ type Rollout struct {
 
 // SoakedAt is when the current step may be followed by the next.
 func (r *Rollout) SoakedAt() Time { return r.StepAt + Time(r.SoakMS) }
+
+// StepIsEmpty reports whether the earlier steps had already reached as many nodes as the current step.
+func (r *Rollout) StepIsEmpty() bool {
+	size := func(step string) int {
+		n, _ := StepSize(step, r.Of) // the keepers have accepted the step
+		return min(n, r.Of)
+	}
+	return r.Of > 0 && slices.ContainsFunc(r.Steps[:r.Step], func(earlier string) bool { return size(earlier) >= size(r.Steps[r.Step]) })
+}
 
 // Kind says what happened.
 type Kind string

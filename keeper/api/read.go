@@ -268,6 +268,7 @@ func (s *Server) rollout(r *http.Request) (any, error) {
 		return nil, refuse(keeperapi.CodeRollout, "there is no rollout %q; see pushctl knob rollout list", clip(id, 100))
 	}
 	out := keeperapi.RolloutInfo{Rollout: ro, NowMS: s.cfg.Now()}
+	s.cfg.Sessions.DescribeUsers(&out)
 	seen := s.cfg.Sessions.Seen()
 	expr, err := guard.ParseStored(cmp.Or(ro.Guard, watchedByDefault))
 	if err != nil {

@@ -3,6 +3,7 @@ package nodes
 import (
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/chance"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 )
 
@@ -14,7 +15,7 @@ func TestDecide(t *testing.T) {
 	ok := reached{id: "a", connected: true, applied: true}
 	f := func(what string, r keeperapi.Rollout, now keeperapi.Time, want verdict, nodes ...reached) {
 		t.Helper()
-		if got := decide(look{now, r, nodes}); got != want {
+		if got := decide(look{now: now, rollout: r, reached: nodes}); got != want {
 			t.Errorf("%s: %+v, want %+v", what, got, want)
 		}
 	}
@@ -40,4 +41,44 @@ func TestLookAgain(t *testing.T) {
 	if l.wake() != 11_000+LateMax {
 		t.Errorf("looks again at %d", l.wake())
 	}
+}
+
+func TestStepWithoutNewNodesDoesNotSoak(t *testing.T) {
+	f := func(nodes, step, want int) {
+		t.Helper()
+		r := keeperapi.Rollout{Steps: []string{"1", "10%", "all"}, Step: step, Of: nodes, SoakMS: 60_000}
+		if got := decide(look{now: 1, rollout: r}); got.step != want {
+			t.Errorf("step %d with %d nodes: got %+v, want %d", step, nodes, got, want)
+		}
+	}
+	f(1, 0, -1)
+	f(1, 2, 3)
+	f(3, 1, 2)
+	f(3, 2, -1)
+	f(30, 1, -1)
+}
+
+func TestLastingHarmEndsARolloutUnlessItIsIntended(t *testing.T) {
+	f := func(intended bool, wantStep int, wantBroke string, unserved ...float64) {
+		t.Helper()
+		all := []keeperapi.Rollout{{ID: "ro1", Phase: keeperapi.PhaseRunning, Steps: []string{"1", "all"}, Nodes: []string{"a"}, Of: 2, SoakMS: 1000, Intended: intended}}
+		var watched trials
+		var got verdict
+		for i, part := range unserved {
+			l := look{now: keeperapi.Time(1 + i*harmLastsMS), rollout: all[0]}
+			harms := []keeperapi.Harm{{Kind: keeperapi.HarmUnserved, Share: chance.Share{Part: part, Of: 100}}}
+			watched.prune(all)
+			watched.judge(&l, all, []keeperapi.Node{{ID: "a"}, {ID: "b"}}, map[string]Seen{"a": {Harms: harms}})
+			got = decide(l)
+		}
+		if got.step != wantStep || got.broke != wantBroke {
+			t.Errorf("with %v unserved users: got %+v", unserved, got)
+		}
+	}
+	f(false, 1, "", 0, 0)
+	f(false, -1, "", 0, 30)
+	f(false, 1, "", 0, 30, 0)
+	f(false, -1, "a", 0, 30, 30)
+	f(false, 1, "", 30, 30, 30)
+	f(true, 1, "", 0, 30, 30)
 }

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/keeper/canary"
 	"github.com/pushfleet/pushfleet/keeper/state"
 )
 
@@ -100,7 +101,9 @@ func (d *Sessions) propose(ctx context.Context, c state.Command) (done bool) {
 func (d *Sessions) rollouts(ctx context.Context) time.Duration {
 	wait := time.Minute
 	var seen map[string]Seen
-	for _, r := range d.cfg.State.Rollouts() {
+	all := d.cfg.State.Rollouts()
+	d.trials.prune(all)
+	for _, r := range all {
 		if r.Phase != keeperapi.PhaseRunning {
 			continue
 		}
@@ -108,14 +111,18 @@ func (d *Sessions) rollouts(ctx context.Context) time.Duration {
 			seen = d.Seen()
 		}
 		l := d.look(r, seen)
+		d.trials.judge(&l, all, d.cfg.State.Nodes(), seen)
 		d.act(ctx, &r, decide(l))
-		wait = min(wait, lookMost, max(0, time.Duration(l.wake()-l.now)*time.Millisecond))
+		wait = min(wait, lookMost)
+		if due := l.wake() - l.now; due > 0 {
+			wait = min(wait, time.Duration(due)*time.Millisecond)
+		}
 	}
 	return wait
 }
 
 func (d *Sessions) act(ctx context.Context, r *keeperapi.Rollout, v verdict) {
-	c := state.Command{Who: "keeper", Body: keeperapi.RolloutMove{Rollout: r.ID, Step: v.step, Node: v.broke, Figures: v.why}}
+	c := state.Command{Who: "keeper", Body: keeperapi.RolloutMove{Rollout: r.ID, Step: v.step, Force: v.step >= 0 && r.StepIsEmpty(), Node: v.broke, Figures: v.why}}
 	switch {
 	case v.broke != "":
 		c.Op = state.OpRolloutBreak
@@ -135,7 +142,7 @@ func (d *Sessions) look(r keeperapi.Rollout, seen map[string]Seen) look {
 	l := look{now: d.cfg.Now(), rollout: r}
 	step := d.stepRevision(&r)
 	for _, n := range d.cfg.State.Nodes() {
-		if !r.All && !slices.Contains(r.Nodes, n.ID) || r.All && !r.Scope.Covers(n.ID, n.Labels) {
+		if !reaches(&r, &n) {
 			continue
 		}
 		s, connected := seen[n.ID]
@@ -223,11 +230,18 @@ func clip(s string) string { return s[:min(len(s), 1000)] }
 // does not even apply must not go further.
 const LateMax = 30_000
 
+// harmLastsMS is how long a harm must show before it ends a rollout. By then all nodes have reported the same seconds,
+// so a harm that they share no longer looks like that of the first node to report it.
+const harmLastsMS = 6000
+
 // look is one running rollout as it is seen.
 type look struct {
 	now     keeperapi.Time
 	rollout keeperapi.Rollout
 	reached []reached // by name
+
+	users    canary.Verdict
+	harmedAt keeperapi.Time // since when users has had a harm
 }
 
 // reached is one node that holds the rollout's values, or should.
@@ -247,11 +261,11 @@ type verdict struct {
 }
 
 // decide is the whole rule. A node that refuses the values, dies with them or
-// does not apply them ends the rollout; otherwise the next step comes when the
-// current one has soaked and all it reached have applied it.
+// does not apply them ends the rollout, and so does harm to users. Otherwise the next step comes when the
+// current one has soaked and all it reached have applied it. A step without new nodes does not soak.
 func decide(l look) verdict {
 	r := &l.rollout
-	soaked := l.now >= r.SoakedAt()
+	soaked := l.now >= r.SoakedAt() || r.StepIsEmpty()
 	waiting := ""
 	for _, n := range l.reached {
 		switch {
@@ -264,6 +278,12 @@ func decide(l look) verdict {
 		}
 	}
 	switch {
+	case !r.Intended && l.users.Harm != "" && l.now >= l.harmedAt+harmLastsMS:
+		return verdict{-1, l.users.Node, clip(l.users.Harm + "; if that is intended, add --intended")}
+	case !r.Intended && l.users.Harm != "":
+		return verdict{step: -1}
+	case !r.Intended && l.users.Obscured && l.now < r.SoakedAt()+aftermathMS:
+		return verdict{step: -1}
 	case !soaked:
 		return verdict{step: -1}
 	case waiting != "" && l.now >= r.SoakedAt()+LateMax:

@@ -297,6 +297,7 @@ func (s *session) seen() Seen {
 	out := Seen{Applied: s.held, Nacked: s.ack.Nacked, Reason: s.ack.Reason, Drift: s.drift}
 	if s.beat != nil {
 		out.Figures = s.beat.Figures
+		out.Harms = s.beat.Harms
 	}
 	return out
 }

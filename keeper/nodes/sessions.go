@@ -87,6 +87,7 @@ type Sessions struct {
 	tokens tokenFrame
 	peers  peers
 	uses   uses
+	trials trials
 	// recording is held from reading the record of the stores until its successor is committed.
 	recording sync.Mutex
 	// informed has the names of the tokens with which nodes got the fleet's secret.
@@ -151,6 +152,7 @@ type Seen struct {
 	Reason  string
 	Drift   []keeperapi.Drift
 	Figures map[string]float64
+	Harms   []keeperapi.Harm
 }
 
 // Seen returns all sessions by node. Slices and maps must not be changed.

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"testing/synctest"
 
-	"github.com/pushfleet/pushfleet/internal/guard"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/drive"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/report"
@@ -25,7 +24,7 @@ func TestExperimentStopsWhenTheVerdictIsCertain(t *testing.T) {
 			}
 		})
 	}
-	const command = "pushctl knob set gc.percent 400 --plan 1,10%,all --guard 'drops.10s < 5/s && closed.10s < 5/s'"
+	const command = "pushctl knob set gc.percent 400 --plan 1,10%,all"
 	f(30e-6, 0, verdict.Fail, "")
 	f(3e-6, 0, verdict.Pass, command)
 	f(3e-6, 0.1, verdict.Fail, "") // a loss is no trade-off
@@ -44,28 +43,6 @@ func TestSweepRunsSideBySide(t *testing.T) {
 			t.Errorf("sets %q, %q and %q; roll out %q", control.sets, p.shadow.sets, second.sets, r.Rollout)
 		}
 	})
-}
-
-func TestGuardAllowsALittleMoreThanProductionHas(t *testing.T) {
-	f := func(now map[string]float64, worse, want string) {
-		t.Helper()
-		e := verdict.Effect{Metric: verdict.Metric{Name: worse}, Result: verdict.Worse, Change: 0.5}
-		got := guardFor(&verdict.Verdict{Effects: []verdict.Effect{e}}, now)
-		expr, err := guard.Parse(got)
-		if err == nil {
-			err = expr.CheckUnits(pushdapi.FigureDimension)
-		}
-		if err != nil || got != want {
-			t.Errorf("got %q, %v; want %q", got, err, want)
-		}
-	}
-	healthy := map[string]float64{"unserved": 0, "cpu.10s": 12, "memory.bytes": 3e8}
-	const usual = "unserved < 1% && lost.10s < 1%"
-	f(healthy, "", usual)
-	f(healthy, verdict.CPUPerMessage, usual+" && cpu.10s < 40%")
-	f(healthy, verdict.MemoryPerConn, usual+" && memory.bytes < 900MB")
-	f(map[string]float64{"unserved": 4, "lost.10s": 2, "lost.100s": 10}, "", "unserved < 6% && lost.10s < 13%")
-	f(map[string]float64{"drops.10s": 20, "closed.100s": 40}, "", "drops.10s < 40/s && closed.10s < 80/s")
 }
 
 func TestLossThatOnlyClientsSeeFailsTheExperiment(t *testing.T) {

@@ -43,7 +43,12 @@ func (w *follower) note(i *keeperapi.RolloutInfo) {
 	}
 	for k := range i.Step {
 		if s := &w.steps[k]; s.Known && s.State != "ok" {
-			s.State, s.Took = "ok", max(s.Took, soak(i))
+			s.State = "ok"
+			then := i.Rollout
+			then.Step = k
+			if !then.StepIsEmpty() {
+				s.Took = max(s.Took, soak(i))
+			}
 		}
 	}
 	w.current(i)
@@ -74,6 +79,9 @@ func (w *follower) current(i *keeperapi.RolloutInfo) {
 	}
 	if worst >= 0 {
 		s.Figures = i.Reached[worst].Figures
+	}
+	if i.Guard == "" && i.Compared != "" {
+		s.Figures = i.Compared
 	}
 	s.State = stepState(i, applied)
 }

@@ -28,12 +28,12 @@ func knobSetCommand(e *app.Env) *cli.Command {
 
   pushctl knob set queue.messages_max 256 --why 'memory at peak, INC-311'
   pushctl knob set queue.bytes_max 64KiB --on node=gw-3 --for 10m
-  pushctl knob set queue.messages_max 256 --plan 1,5%,25%,all --soak 1m \
-      --guard 'unserved < 2%'
+  pushctl knob set queue.messages_max 256 --plan 1,5%,25%,all --soak 1m
+  pushctl knob set gc.percent 50 --plan 1,all --guard 'cpu.10s < 80%'
   pushctl knob set heartbeat.ws.timeout 90s --dry-run
   pushctl knob set conns.max 1 --now --all --why 'evacuate, INC-312'
 
-With the --plan above, one node gets the value first, then 5 % of the nodes, and so on. After each step, the rollout waits for the time given with --soak. The change is rolled back on all nodes if a critical incident begins among the users of a changed node, which can take 30 s to show, or if the --guard condition becomes false. In an emergency, use "--now --all" to change a setting even if it is frozen or is being rolled out.
+With the --plan above, one node gets the value first, then 5 % of the nodes, and so on. After each step, the rollout waits for the time given with --soak. The change is rolled back on all nodes if the users of the changed nodes fare clearly worse than before, and than those of the other nodes. That can take 30 s to show, and needs no guard. The change is also rolled back if a --guard condition becomes false. In an emergency, use "--now --all" to change a setting even if it is frozen or is being rolled out.
 
 A guard is a health condition that each node checks against its own metrics. The metric "unserved" is the percentage of the node's users who lose messages, get them over 1 s late, lack a subscription, or were refused or cut off in the last 30 s. "untimely.10s" is the percentage of owed messages that were lost or late, and "lost.10s" that of the lost ones. A guard can also use conns, queued, queued.bytes, oldest, wait.p50, wait.p99, wait.p999, loops.silent, memory.bytes, memory.heap_bytes, gc, sched.p99, cpu.10s. It can also use accepts, published, delivered, received, drops, closed and queued with a time window. The window is a suffix of 1s, 10s or 100s, as in "drops.10s". The percentage of failed requests is tls.failing, connect.failing, subscribe.failing, command.failing, publish.failing or webhook.failing, also with a window. The percentages and drops ignore a single failing client, and drops omit the messages for connections that have closed. With --plan, the guard ends with the rollout.`,
 		Flags: slices.Concat([]cli.Flag{

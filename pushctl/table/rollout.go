@@ -110,9 +110,16 @@ func RolloutEnd(i *keeperapi.RolloutInfo, reached []string, st Style) []string {
 	took := units.Seconds(float64(max(0, (r.EndedAt-r.Started)/1000)))
 	switch r.Phase {
 	case keeperapi.PhaseDone:
-		return Block(st.Apply(Good, "done")+" in "+took+": "+assignments(r)+" for "+everybody(r.Scope), "")
+		lines := Block(st.Apply(Good, "done")+" in "+took+": "+assignments(r)+" for "+everybody(r.Scope), "")
+		if i.Unjudged != "" {
+			lines = append(lines, Block(Safe(i.Unjudged), "")...)
+		}
+		return lines
 	case keeperapi.PhaseBroke:
 		text := Safe(or(r.EndWhy)) + orNone(i.Baseline != "", " (unchanged nodes: "+Safe(i.Baseline)+")")
+		if r.Guard == "" { // the keepers record every such end as that of a guard
+			text = strings.Replace(Safe(or(r.EndWhy)), "guard broke on ", "stopped on ", 1)
+		}
 		return append(Block(st.Apply(Bad, text), ""), back(reached)...)
 	case keeperapi.PhaseAborted:
 		return append(Block("aborted by "+somebody(r.EndedBy)+quoted(r.EndWhy), ""), back(reached)...)

@@ -1,0 +1,93 @@
+package nodes
+
+import (
+	"cmp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/keeper/canary"
+)
+
+// aftermathMS is for how long the users of an undone rollout may still count as hurt.
+const aftermathMS = 60_000
+
+// trials is what the leader has seen of the users during each rollout. A new leader takes the nodes' state at its
+// election for the time before the rollout.
+type trials struct {
+	mu        sync.Mutex
+	byRollout map[string]*trial
+}
+
+type trial struct {
+	before   map[string][]keeperapi.Harm // by node; nil after the end of the rollout
+	harmedAt keeperapi.Time              // since when the verdict has been a harm; 0 if it is none
+	users    float64                     // the most that the changed nodes have had
+	compared string
+}
+
+func reaches(r *keeperapi.Rollout, n *keeperapi.Node) bool {
+	return slices.Contains(r.Nodes, n.ID) || r.All && r.Scope.Covers(n.ID, n.Labels)
+}
+
+// judge adds the verdict on the users to the look at a running rollout.
+func (t *trials) judge(l *look, rollouts []keeperapi.Rollout, nodes []keeperapi.Node, seen map[string]Seen) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	id := l.rollout.ID
+	if t.byRollout[id] == nil {
+		t.byRollout[id] = &trial{before: map[string][]keeperapi.Harm{}}
+	}
+	own := t.byRollout[id]
+	others := slices.DeleteFunc(slices.Clone(rollouts), func(r keeperapi.Rollout) bool {
+		return r.ID == id || r.Phase != keeperapi.PhaseRunning && l.now-r.EndedAt > aftermathMS
+	})
+	var all []canary.Node
+	for _, n := range nodes {
+		if own.before[n.ID] == nil {
+			own.before[n.ID] = seen[n.ID].Harms
+		}
+		one := canary.Node{Name: n.ID, Changed: reaches(&l.rollout, &n), Before: own.before[n.ID], Now: seen[n.ID].Harms}
+		for i := range others {
+			if reaches(&others[i], &n) {
+				one.Others = append(one.Others, others[i].ID)
+			}
+		}
+		all = append(all, one)
+	}
+	l.users = canary.Judge(all)
+	own.users = max(own.users, l.users.Users)
+	own.compared = l.users.Compared
+	own.harmedAt = cmp.Or(own.harmedAt, l.now)
+	if l.users.Harm == "" {
+		own.harmedAt = 0
+	}
+	l.harmedAt = own.harmedAt
+}
+
+// prune keeps only the results of the ended rollouts, and nothing of the forgotten ones. It must precede judge.
+func (t *trials) prune(rollouts []keeperapi.Rollout) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	kept := map[string]*trial{}
+	for _, r := range rollouts {
+		if own := t.byRollout[r.ID]; own != nil {
+			kept[r.ID] = own
+			if r.Phase != keeperapi.PhaseRunning {
+				own.before = nil
+			}
+		}
+	}
+	t.byRollout = kept
+}
+
+// DescribeUsers adds what this keeper has seen of the users during a rollout.
+func (d *Sessions) DescribeUsers(i *keeperapi.RolloutInfo) {
+	d.trials.mu.Lock()
+	defer d.trials.mu.Unlock()
+	if own := d.trials.byRollout[i.ID]; own != nil {
+		i.Compared = own.compared
+		i.Unjudged = canary.Unjudged(own.users, time.Duration(i.SoakMS)*time.Millisecond)
+	}
+}
