@@ -44,8 +44,8 @@ type Config struct {
 	// in seconds, shares in percent. It is called often, from several
 	// goroutines, and must be quick; it may call State.
 	Figures func() map[string]float64
-	// Harms returns the incidents among the node's own users; nil for none. It must be quick.
-	Harms func() []Harm
+	// Harms returns how the node's users fare, which the keepers compare in a rollout; nil for none. It must be quick.
+	Harms func() []keeperapi.Harm
 	// Dimension says which units a new guard may use for a figure; nil allows all units.
 	Dimension func(figure string) quantity.Dimension
 	// Status is how the node feels, in one word, and its load, at most 32
@@ -145,20 +145,19 @@ type Agent struct {
 
 	moving sync.Mutex // keeps the reports of Moved in order
 
-	mu          sync.Mutex // held for whole operations, so that callbacks are in order
-	book        book
-	proven      book              // what is on disk as the generation before
-	proved      bool              // the book has values that proven lacks
-	put         map[string]target // what the agent has put into the registry, by name
-	seen        map[string]string // the values in the registry at revision looked
-	looked      uint64
-	harmsBefore map[string]map[string]float64 // by rollout; see sharesBefore
-	unsaved     bool                          // the book differs from the disk
-	saveAt      time.Time                     // not before, after the disk has failed
-	retryAt     time.Time                     // when to take again what the disk did not let; zero = nothing
-	stuck       map[string]string             // what the registry did not take of what follows by itself
-	drifted     []keeperapi.Drift             // as last said
-	changes     []knob.Change                 // of this operation
+	mu      sync.Mutex // held for whole operations, so that callbacks are in order
+	book    book
+	proven  book              // what is on disk as the generation before
+	proved  bool              // the book has values that proven lacks
+	put     map[string]target // what the agent has put into the registry, by name
+	seen    map[string]string // the values in the registry at revision looked
+	looked  uint64
+	unsaved bool              // the book differs from the disk
+	saveAt  time.Time         // not before, after the disk has failed
+	retryAt time.Time         // when to take again what the disk did not let; zero = nothing
+	stuck   map[string]string // what the registry did not take of what follows by itself
+	drifted []keeperapi.Drift // as last said
+	changes []knob.Change     // of this operation
 
 	connectedOnce bool // a hello was sent, so no predecessor uses the state directory any more
 }
@@ -252,7 +251,6 @@ func (a *Agent) tick(now time.Time) time.Duration {
 		a.unsaved = true
 	}
 	a.watchGuards(now)
-	a.watchUsers(now)
 	a.watchSilence(now)
 	a.settle(now)
 	a.proveBook(now)

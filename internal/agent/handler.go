@@ -91,6 +91,9 @@ func (h handler) Beat() keeperapi.Beat {
 		b.Health, b.Load = h.cfg.Status()
 		b.Load = finite(b.Load)
 	}
+	if h.cfg.Harms != nil {
+		b.Harms = h.cfg.Harms()
+	}
 	if h.cfg.Tokens != nil {
 		b.Used = h.cfg.Tokens.Used()
 	}

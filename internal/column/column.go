@@ -69,10 +69,10 @@ func All() []Column {
 		sortable(Column{Name: "out", Head: "OUT/s", Width: 5, Dimension: quantity.Rate}, units.Figure,
 			func(r *Row) float64 { return r.Out }, func(b *pushdapi.Bucket) float64 { return b.Out }),
 		{Head: "OUT B/s", Wide: true, Cell: func(r *Row) string { return units.ByteRate(r.BytesOut) }},
-		estimate(Column{Name: "wait", Head: "WAIT", RankBucket: func(b *pushdapi.Bucket) float64 { return b.WaitSeconds }},
-			func(r *Row) pushdapi.Estimate { return r.Wait }),
-		estimate(Column{Name: "drain", Head: "DRAIN"},
-			func(r *Row) pushdapi.Estimate { return r.Drain }),
+		silentLast(estimate(Column{Name: "wait", Head: "WAIT", RankBucket: func(b *pushdapi.Bucket) float64 { return b.WaitSeconds }},
+			func(r *Row) pushdapi.Estimate { return r.Wait })),
+		orSilent(estimate(Column{Name: "drain", Head: "DRAIN"},
+			func(r *Row) pushdapi.Estimate { return r.Drain })),
 		{Head: "LIMIT IN", Wide: true, Cell: limitIn},
 		harmful(sortable(Column{Name: "drops", Head: "DROPS", Dimension: quantity.Count}, units.Large,
 			func(r *Row) float64 { return float64(r.Drops) }, func(b *pushdapi.Bucket) float64 { return float64(b.Drops) })),
@@ -80,6 +80,8 @@ func All() []Column {
 			func(r *Row) float64 { return r.RTTSeconds }, func(b *pushdapi.Bucket) float64 { return b.RTTSeconds }),
 		harmful(sortable(Column{Name: "lost", Head: "LOST/s", Wide: true, Dimension: quantity.Rate}, units.Figure,
 			func(r *Row) float64 { return r.Lost }, func(b *pushdapi.Bucket) float64 { return b.Lost })),
+		sortable(Column{Name: "silent", Head: "SILENT", Wide: true, Dimension: quantity.Time}, units.Cell,
+			func(r *Row) float64 { return r.SilentSeconds }, func(b *pushdapi.Bucket) float64 { return float64(b.Silent) }),
 	}
 }
 
@@ -165,6 +167,37 @@ func estimate(c Column, value func(*Row) pushdapi.Estimate) Column {
 	c.Rank = func(r *Row) float64 { return EstimateRank(value(r), r.Queued) }
 	c.Cell = func(r *Row) string { return Estimate(value(r)) }
 	c.Level = func(r *Row) Level { return EstimateLevel(value(r)) }
+	return c
+}
+
+// WaitRank orders waits in seconds. A silent client ranks just below the clients that wait for a second, so that
+// absent phones displace no slow reader, and short queues displace no stalled client.
+func WaitRank(wait float64, silent bool) float64 {
+	if silent {
+		return min(wait, 1-0.1/(1+wait))
+	}
+	return wait
+}
+
+// silentLast ranks the column of waits by WaitRank.
+func silentLast(c Column) Column {
+	c.Rank = func(r *Row) float64 {
+		wait := r.Wait
+		wait.Seconds = WaitRank(wait.Seconds, r.SilentSeconds > 0)
+		return EstimateRank(wait, r.Queued)
+	}
+	return c
+}
+
+// orSilent shows a client's silence in place of a forecast.
+func orSilent(c Column) Column {
+	forecast := c.Cell
+	c.Cell = func(r *Row) string {
+		if r.SilentSeconds > 0 {
+			return "silent"
+		}
+		return forecast(r)
+	}
 	return c
 }
 

@@ -1,6 +1,7 @@
 package column
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -35,5 +36,14 @@ func TestDrainRank(t *testing.T) {
 		if rank(&worstFirst[i-1]) <= rank(&worstFirst[i]) {
 			t.Errorf("%+v does not rank above %+v", worstFirst[i-1].Drain, worstFirst[i].Drain)
 		}
+	}
+}
+
+func TestSilentClientsRankBetweenSlowReadersAndShortQueues(t *testing.T) {
+	rank := func(wait, silent float64) float64 {
+		return Find("wait").Rank(&Row{Wait: pushdapi.Estimate{State: "known", Seconds: wait}, SilentSeconds: silent})
+	}
+	if ranks := []float64{rank(0.2, 0), rank(5, 5), rank(60, 60), rank(1.5, 0)}; !slices.IsSorted(ranks) {
+		t.Errorf("got %v", ranks)
 	}
 }

@@ -242,17 +242,28 @@ func (v *View) complete() bool {
 }
 
 func keepersUnreachable(v *View) []Finding {
-	if v.KeepersErr == "" || slices.ContainsFunc(v.answered(), func(s *pushdapi.Stats) bool { return s.Follow.Connected }) {
+	if v.KeepersErr == "" || soleKeeperStarts(v) || slices.ContainsFunc(v.answered(), func(s *pushdapi.Stats) bool { return s.Follow.Connected }) {
 		return nil
 	}
 	return []Finding{finding(fmt.Sprintf("no keeper is responding (%s); %s", v.KeepersErr, withoutKeepers(v)))}
 }
 
 func noLeader(v *View) []Finding {
-	if k := v.BestKeeper(); k == nil && !v.Leaderless || k != nil && k.LeaderID != "" {
+	if k := v.BestKeeper(); k == nil && !v.Leaderless || k != nil && k.LeaderID != "" || soleKeeperStarts(v) {
 		return nil
 	}
 	return []Finding{finding("the keepers have no leader; " + withoutKeepers(v))}
+}
+
+// soleKeeperStarts reports whether the only keeper has just started, as in a live upgrade of its node. It needs no
+// other member to elect itself.
+func soleKeeperStarts(v *View) bool {
+	const electionMax = 10 * time.Second
+	if k := v.BestKeeper(); k != nil {
+		return len(k.Members) <= 1 && k.Embedded && k.UptimeMS < electionMax.Milliseconds()
+	}
+	nodes := v.answered()
+	return len(nodes) == 1 && nodes[0].Follow.Mode == pushdapi.FollowEmbedded && nodes[0].ProcessSeconds > 0 && nodes[0].ProcessSeconds < electionMax.Seconds()
 }
 
 // withoutKeepers claims that messages flow only if a node is ready.

@@ -228,3 +228,12 @@ func TestQuotaOfASilentNodeIsNamed(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+func TestSoleKeeperHasTimeToElectItself(t *testing.T) {
+	for uptimeMS, want := range map[int64]int{300: 0, 15_000: 1} {
+		v := &View{Keepers: []Keeper{{Status: &keeperapi.Status{Embedded: true, UptimeMS: uptimeMS}}}}
+		if got := noLeader(v); len(got) != want {
+			t.Errorf("after %d ms: got %+v", uptimeMS, got)
+		}
+	}
+}

@@ -46,9 +46,9 @@ func TestOneIncidentIsOneEntryWithItsCause(t *testing.T) {
 	refused := pushdapi.Incident{Code: "connects_refused", App: "shop", Severity: "critical", Users: 40, Since: began, Evidence: "a wrong key"}
 	late := pushdapi.Incident{Code: "delivery_slow", App: "shop", Severity: "warning", Users: 9, Since: began, Evidence: "they wait", Symptom: true}
 
-	f(`critical; shop 40 users, 2 effects, cause " a wrong key"; connects_refused (effect); stalled; delivery_slow (effect)`, problem(1, "stalled", time.Hour), late, refused)
-	f(`critical; shop 9 users, 1 effects, cause "stalled gw-2: it fails"; stalled; delivery_slow (effect)`, problem(1, "stalled", time.Hour), late)
-	f(`critical; shop 9 users, 1 effects, cause " they wait"; stalled; delivery_slow (effect)`, problem(1, "stalled", time.Minute), late) // it began too late
+	f(`critical; shop 40 users, 2 effects, cause " a wrong key"; connects_refused (effect); loop_silent; delivery_slow (effect)`, problem(1, "loop_silent", time.Hour), late, refused)
+	f(`critical; shop 9 users, 1 effects, cause "loop_silent gw-2: it fails"; loop_silent; delivery_slow (effect)`, problem(1, "loop_silent", time.Hour), late)
+	f(`critical; shop 9 users, 1 effects, cause " they wait"; loop_silent; delivery_slow (effect)`, problem(1, "loop_silent", time.Minute), late) // it began too late
 	f(`warning; shop 9 users, 1 effects, cause " they wait"; delivery_slow (effect); backup_overdue`, problem(1, "backup_overdue", time.Hour), late)
 	f("critical; node_down; link_down from node_down; keeper_down from node_down; store_degraded from node_down; knob_drift", func(v *View) {
 		v.Nodes[2] = Node{Name: "gw-3", Err: "refused"}

@@ -103,14 +103,3 @@ func successRates(v *View) (all []SuccessRate) {
 	})
 	return all
 }
-
-// fleetService adds up the service of the nodes. It returns nil if none of them measures it.
-func fleetService(v *View) (sum *pushdapi.Service) {
-	for _, s := range v.answered() {
-		if s.Service != nil && !s.Shadow {
-			sum = cmp.Or(sum, &pushdapi.Service{})
-			sum.Add(s.Service)
-		}
-	}
-	return sum
-}

@@ -47,6 +47,8 @@ type Report struct {
 	Service *pushdapi.Service `json:"service,omitempty" added:"6"`
 	// Survives says which further loss of a host a fleet from pushctl init would survive. It does not change the state.
 	Survives string `json:"survives,omitempty" added:"6"`
+	// UsualSilent is the share of the users who are usually silent, from 0 to 1.
+	UsualSilent float64 `json:"usual_silent,omitempty" added:"7"`
 }
 
 // Component sums up one part of the fleet.
@@ -60,11 +62,12 @@ type Component struct {
 func Judge(v *View) *Report {
 	r := &Report{At: v.Now, State: StateOK, Nodes: len(v.Nodes), Problems: append([]Finding{}, findings(v)...), Unseen: unseen(v), Differences: differences(v)}
 	r.Risks = slices.Concat(unfinishedRemoval(v), withoutBackup(v), unknownVariables(v))
-	r.SuccessRates, r.Service = successRates(v), fleetService(v)
+	r.SuccessRates, r.Service = successRates(v), pushdapi.FleetService(v.answered())
 	r.Survives = survival(v)
 	r.Impacts = impacts(v, r.Problems)
 	if assessed := v.assessed(); assessed != nil {
 		r.Notices, r.Acknowledged = assessed.Notices, assessed.Acknowledged
+		r.UsualSilent = assessed.UsualSilent
 	}
 	if k := v.BestKeeper(); k != nil {
 		r.Fleet = k.Cluster
@@ -110,7 +113,7 @@ func opensStore(s *pushdapi.Stats) bool { return s.Inbox != nil && !s.Inbox.Read
 
 func unseen(v *View) []string {
 	all := append(append([]string{}, v.Unseen...), staleAssessment(v)...)
-	if v.KeepersErr != "" && keepersUnreachable(v) == nil {
+	if v.KeepersErr != "" && !soleKeeperStarts(v) && keepersUnreachable(v) == nil {
 		all = append(all, fmt.Sprintf("the keepers: the nodes reach them, but this machine does not (%s)", v.KeepersErr))
 	}
 	if v.KeepersRefusal != "" {
@@ -175,6 +178,9 @@ func sumKeepers(v *View) string {
 	k := v.BestKeeper()
 	if k == nil {
 		return ""
+	}
+	if k.LeaderID == "" && soleKeeperStarts(v) {
+		return "1 of 1, starting"
 	}
 	if k.LeaderID == "" {
 		return fmt.Sprintf("%d of %d responding, no leader", len(v.Keepers), len(k.Members))

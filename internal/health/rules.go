@@ -113,7 +113,7 @@ func Rules() []Rule {
 		rule("listener_failing", Check, critical, "client port fails", "pushctl check", "NodeProblem").onNode(0, listenerFailing),
 		rule("packet_loss", Clients, warning, "packet loss", "pushctl top --by wait", "NodeWarning").onNode(short, packetLoss),
 		rule("cpu_throttled", Nodes, critical, "cpu throttled", "pushctl doctor", "NodeProblem").onNode(long, cpuThrottled),
-		rule("stalled", Nodes, critical, "stands still", "pushctl rec show --fields process.standstill,cpu.steal", "Standstill").onNode(0, stalled),
+		rule("stalled", Nodes, warning, "stands still", "pushctl rec show --fields process.standstill,cpu.steal", "Standstill").onNode(0, stalled),
 		rule("handshake_backlog", Nodes, critical, "handshakes wait", "pushctl knob list tls", "NodeProblem").onNode(short, handshakeBacklog),
 		rule("cpu_short", Nodes, warning, "short of cpu", "pushctl pprof profile", "SchedulerLatency").onNode(0, cpuShort),
 

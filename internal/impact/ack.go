@@ -7,8 +7,11 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
-// An acknowledged incident returns if its share grows by half, or by this much.
-const ackGrowthMax = 0.2
+// An acknowledged incident returns if its share grows by half, within these limits.
+const (
+	ackGrowthMin = 0.015
+	ackGrowthMax = 0.2
+)
 
 // Acknowledge returns the state in which some incidents are acknowledged, and these incidents. by is the operator.
 func (s *State) Acknowledge(ack pushdapi.Acknowledgement, by string, now time.Time) (next *State, covered []pushdapi.Incident) {
@@ -36,7 +39,7 @@ func (e *entry) returnIfGrown() {
 	if e.Ack == nil || e.Share < min(1.5*e.Ack.Share, e.Ack.Share+ackGrowthMax) {
 		return
 	}
-	if e.Users == 0 && e.Share >= e.Ack.Share+riseMin || e.Users >= e.Ack.Users+usersMin {
+	if e.Users == 0 && e.Share >= e.Ack.Share+ackGrowthMin || e.Users >= e.Ack.Users+usersMin {
 		e.Acknowledged, e.Ack = false, nil
 	}
 }

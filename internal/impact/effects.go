@@ -1,6 +1,10 @@
 package impact
 
-import "github.com/pushfleet/pushfleet/internal/pushdapi"
+import (
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
 
 // The codes of incidents and notices that are used outside the table of effects.
 const (
@@ -28,24 +32,21 @@ type effect struct {
 
 	proof       string // the kind of series whose successes show a recovery; "" if the end of the failures does
 	beforeLogin bool   // users who have this failure are not connected
-	anonymous   bool   // scanners cause it too, so it counts only if accepted messages fall at the same time
-	state       bool   // the series has the users who are affected now; see pushdapi.UnservedKinds
-	rare        bool   // harmless situations do not cause it, so a new failure counts from riseMin
 	sudden      bool   // one burst does lasting harm
 	chronic     bool   // many fleets always have it, so only a rise counts
 	symptom     bool   // see pushdapi.Incident
 }
 
-// effectOf returns nil for a kind of failure that is only evidence.
+// effectOf returns nil for a kind of failure that only explains a notice.
 func effectOf(kind string) *effect {
 	const connect, publish, top, closed = pushdapi.RequestConnect, pushdapi.RequestPublish, "pushctl top refusals", "pushctl closed -f"
 	switch kind {
 	case connect:
-		return &effect{code: "connects_refused", text: "cannot log in", counted: "connects are refused", next: closed, shareMin: 0.05, rare: true, beforeLogin: true, proof: connect}
+		return &effect{code: "connects_refused", text: "cannot log in", counted: "connects are refused", next: closed, shareMin: 0.05, beforeLogin: true, proof: connect}
 	case pushdapi.RequestTLS:
 		return &effect{code: "handshakes_failing", text: "cannot connect", counted: "TLS handshakes fail", next: "pushctl closed --reason tls", shareMin: 0.05, beforeLogin: true, proof: connect, symptom: true}
 	case pushdapi.RequestBlocked:
-		return &effect{code: codeClientsBlocked, text: "are blocked", counted: "clients are blocked", next: closed, shareMin: 0.05, rare: true, beforeLogin: true, proof: connect}
+		return &effect{code: codeClientsBlocked, text: "are blocked", counted: "clients are blocked", next: closed, shareMin: 0.05, beforeLogin: true, proof: connect}
 	case pushdapi.RequestInvalid:
 		return &effect{code: "requests_invalid", text: "cannot connect", counted: "connections bring no valid request", next: closed, shareMin: 0.1, beforeLogin: true, proof: connect}
 	case pushdapi.RequestCORS:
@@ -53,7 +54,7 @@ func effectOf(kind string) *effect {
 	case pushdapi.RequestSlowLogin:
 		return &effect{code: "attempts_failing", text: "wait for their login or give up", counted: "logins take over 2 s", next: closed, shareMin: 0.1, beforeLogin: true, proof: connect, symptom: true}
 	case pushdapi.RequestSubscribe:
-		return &effect{code: "subscribes_refused", text: "cannot subscribe", counted: "subscriptions are refused", next: "pushctl top --by lost", shareMin: 0.05, state: true, rare: true, sudden: true}
+		return &effect{code: "subscribes_refused", text: "cannot subscribe", counted: "subscriptions are refused", next: "pushctl top --by lost", shareMin: 0.05, sudden: true}
 	case pushdapi.RequestCommand:
 		return &effect{code: "commands_refused", text: "cannot send messages or commands", counted: "commands are refused", next: "pushctl timeline", shareMin: 0.05, proof: kind}
 	case pushdapi.RequestLoop:
@@ -61,26 +62,22 @@ func effectOf(kind string) *effect {
 	case pushdapi.RequestClose:
 		return &effect{code: "failures_rising", text: "are disconnected", counted: "connections are closed", next: closed, shareMin: 0.05}
 	case pushdapi.RequestResume:
-		return &effect{code: "failures_rising", text: "miss messages when they return", counted: "replays are incomplete", next: "pushctl knob list replay", shareMin: 0.1, state: true}
+		return &effect{code: "failures_rising", text: "miss messages when they return", counted: "replays are incomplete", next: "pushctl knob list replay", shareMin: 0.1}
 	case pushdapi.RequestStore:
 		return &effect{code: "failures_rising", text: "lose stored messages", counted: "unacknowledged messages are dropped", next: "pushctl inbox", chronic: true}
 	case pushdapi.RequestUnacked:
 		return &effect{code: "failures_rising", text: "do not acknowledge stored messages", counted: "acknowledgements are overdue", next: "pushctl inbox", shareMin: 0.05, chronic: true}
 	case pushdapi.RequestDeliver:
-		return &effect{code: "dropping", text: "lose messages", counted: "their queues drop messages", next: "pushctl top --by drops", shareMin: 0.05, state: true, rare: true, sudden: true}
+		return &effect{code: "dropping", text: "lose messages", counted: "their queues drop messages", next: "pushctl top --by drops", shareMin: 0.05, sudden: true}
 	case pushdapi.RequestDelay:
-		return &effect{code: "delivery_slow", text: "get messages over 1 s late", counted: "messages wait", next: "pushctl top --by wait", shareMin: 0.1, state: true, rare: true, symptom: true}
+		return &effect{code: "delivery_slow", text: "get messages over 1 s late", counted: "messages wait", next: "pushctl top --by wait", shareMin: 0.1, symptom: true}
 	case pushdapi.RequestLate:
-		return &effect{code: "clients_late", text: "do not read or answer in time", counted: "clients are over 1 s behind", next: "pushctl top --group-by client", shareMin: 0.2, state: true, rare: true, symptom: true}
+		return &effect{code: "clients_late", text: "read over 1 s late", counted: "clients are over 1 s behind", next: "pushctl top --group-by client", shareMin: 0.2, symptom: true}
 
 	case publish:
 		return &effect{code: "publishes_refused", requests: "messages", of: publish, text: "are refused", counted: "the server API refuses requests", next: top, shareMin: 0.05}
-	case pushdapi.RequestAPIInvalid:
-		return &effect{code: "publishes_refused", requests: "messages", of: publish, text: "are refused", counted: "the server API refuses requests", next: top, anonymous: true}
 	case pushdapi.RequestAPITLS:
-		return &effect{code: "api_handshakes_failing", requests: "messages", of: publish, text: "do not reach the server API", counted: "TLS handshakes of back ends fail", next: "pushctl timeline", anonymous: true}
-	case pushdapi.RequestAPISilent:
-		return &effect{code: codeTrafficStopped, requests: "messages", of: publish, text: "do not reach the server API", counted: "connections of back ends are cut off", next: "pushctl top tokens", anonymous: true, sudden: true}
+		return &effect{code: "api_handshakes_failing", requests: "messages", of: publish, text: "do not reach the server API", counted: "TLS handshakes of back ends fail", next: "pushctl timeline"}
 	case pushdapi.RequestSlowPublish:
 		return &effect{code: "attempts_failing", requests: "messages", of: publish, within: true, text: "are accepted late or never", counted: "publish requests hang", next: "pushctl stats", shareMin: 0.05, symptom: true}
 	case kindLost:
@@ -93,6 +90,15 @@ func effectOf(kind string) *effect {
 		return &effect{code: "tests_failing", requests: "tests", of: kind, text: "fail", counted: "tests fail", next: "pushctl check", shareMin: 0.05, proof: kind, symptom: true}
 	}
 	return nil
+}
+
+// isState reports whether the series of a kind have the users who are affected now.
+func isState(kind string) bool { return slices.Contains(pushdapi.UnservedKinds(), kind) }
+
+// isAmbiguous reports whether served clients have a failure just as often. A site that opens an EventSource on each
+// page ends many short sessions without a close frame.
+func isAmbiguous(k key) bool {
+	return k.Kind == pushdapi.RequestLoop || k.Kind == pushdapi.RequestClose && k.Reason == "gone"
 }
 
 // routine reports whether every client has a failure with this reason now and then, as when its token expires or it

@@ -7,6 +7,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/pushfleet/pushfleet/internal/chance"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
@@ -14,7 +15,9 @@ import (
 const (
 	requestsMin    = 10    // failures without users that an incident needs
 	routineRepeats = 2     // of a routine failure, for each user in 20 s
-	riseMin        = 0.015 // the share of users from which a rare failure is an incident, if it is new
+	riseMin        = 0.3   // the part of effect.shareMin by which a failure must exceed its usual share
+	strayShare     = 0.004 // of the users, who are expected to have any failure, also if none has been seen yet
+	zMin           = 4     // see chance.Threshold
 	proofsMax      = 10    // successes that prove a recovery, however many users were hurt
 )
 
@@ -42,14 +45,13 @@ func (a *assessment) measure(e *effect, failures []*series, steps int) (h harm) 
 	h.failed = math.Round(pushdapi.SketchCount(users))
 	population := a.population(e, failures[0].key)
 	connected, usual := a.of(population).now(), math.Round(a.usualOf(population))
-	if all := max(connected, usual); e.state && all > 0 { // the sketch may overestimate
+	if all := max(connected, usual); isState(failures[0].Kind) && all > 0 { // the sketch may overestimate
 		h.failed = min(h.failed, all)
 	}
 	h.of = max(connected, min(usual, connected+h.failed), h.failed, 1) // users who keep reconnecting are often away
-	h.enough = h.failed >= min(usersMin, max(connected, 1))
+	h.enough = h.failed >= usersMin
 	if e.beforeLogin || e.chronic { // these users need not be connected
 		h.of = max(connected+h.failed, 1)
-		h.enough = h.failed >= usersMin
 		if usual >= max(connected, h.failed) {
 			h.of = min(h.of, max(usual, 1))
 		}
@@ -91,9 +93,9 @@ func (a *assessment) measureRequests(e *effect, failures []*series, steps int) (
 		inside := id.Part == pushdapi.TestRoute || id.Part == pushdapi.TestStore
 		h.share = h.failed / h.of
 		h.enough = inside || a.usualOf(key{Kind: id.Kind, Part: id.Part}) > 0
-	case e.anonymous || id.Part == unknownToken:
-		rejected := id.Part == unknownToken || id.Kind == pushdapi.RequestAPITLS && (id.Reason == "refused" || id.Reason == "left")
-		h.enough = h.enough && rejected && a.successes(e.of, "", "").sum() == 0
+	case id.Kind == pushdapi.RequestAPITLS || id.Part == unknownToken: // scanners cause these too
+		rejected := id.Part == unknownToken || id.Reason == "refused" || id.Reason == "left"
+		h.enough = h.enough && rejected && a.successes(e.of, "", "").last(lastingSteps).sum() == 0
 	}
 	return h
 }
@@ -127,17 +129,17 @@ func (a *assessment) assessFailure(id key, e *effect, failures []*series) {
 	var risen []*series
 	steps := 0
 	for _, s := range failures {
-		if n := a.stepsOf(s, e, open != nil); n > 0 {
+		if n := a.stepsOf(s, e, open != nil); n > 0 && isAmbiguous(s.key) {
+			a.noticeLoop(e, s, n)
+		} else if n > 0 {
 			risen, steps = append(risen, s), max(steps, n)
 		}
 	}
 	if risen == nil || e.chronic && a.young {
 		return
 	}
-	h, displaced := a.measure(e, risen, steps), a.displaced(id, e, steps)
-	harmful := a.isHarmful(e, h, risen, open != nil)
-	nobodyMissing := displaced == nil || e.requests == "" && a.shortfall(e, displaced).failed < 0.5
-	if !harmful && nobodyMissing {
+	h := a.measure(e, risen, steps)
+	if !a.isHarmful(e, h, risen, open != nil) {
 		a.noticeUntested(id, risen)
 		return
 	}
@@ -151,54 +153,52 @@ func (a *assessment) assessFailure(id key, e *effect, failures []*series) {
 	if e.proof != "" {
 		open.Needed = max(open.Needed, min(proofsMax, max(1, h.failed/2)))
 	}
-	if !harmful {
-		h = a.shortfall(e, displaced)
-	}
-	open.Awaited = include(open.Awaited, slices.DeleteFunc(displaced, func(k key) bool { return k.Kind == pushdapi.RequestConnect })...)
-	if token := (key{Kind: pushdapi.RequestPublish, Part: id.Part}); id.Kind == token.Kind && a.falls[token] > 0 {
-		open.Awaited = include(open.Awaited, token)
-	}
-	if e.beforeLogin {
-		a.absorbMissing(open)
-	}
-	if e.state || !e.sudden || h.share >= open.Share { // the harm of its first burst continues
-		describeFailure(open, e, h, risen, steps)
-		open.Evidence += a.contrast(open, e)
-		a.describeUnsent(open, h)
-	}
+	describeFailure(open, e, h, risen, steps)
+	open.Evidence += a.contrast(open, e)
+	a.describeUnsent(open, h)
+	a.await(open, e)
 }
 
 // stepsOf returns for how many steps a failure has lasted, or 0 if it does not count.
 func (a *assessment) stepsOf(s *series, e *effect, isOpen bool) int {
 	lasting := !isOpen && !e.sudden
 	switch {
-	case !e.state:
+	case !isState(s.Kind):
 		return rise(s.counts, a.usualOf(s.key), lasting)
 	case len(s.users) == 0:
 		return 0
-	case lasting:
-		return rise(s.counts, 0, true)
+	case lasting: // the usual trickle of failures must not make one burst look lasting
+		return rise(s.counts, pushdapi.SketchCount(s.users)/(4*recentSteps), true)
 	}
 	return max(1, rise(s.counts, 0, false))
 }
 
-// isHarmful reports whether failures hurt enough users for an incident. An open incident needs half as many.
+// isHarmful reports whether failures hurt enough users for an incident: clearly more than usual, or more than is ever
+// acceptable. An open incident needs half as many.
 func (a *assessment) isHarmful(e *effect, h harm, failures []*series, isOpen bool) bool {
 	scale := 1.0
 	if isOpen {
 		scale = 0.5
 	}
-	var usual float64 // users; for other kinds than states, stepsOf has compared the counts with their usual level
+	if e.requests != "" || !h.enough {
+		return h.exceeds(scale * e.shareMin)
+	}
+	var usual float64 // users
 	for _, s := range failures {
-		if e.state {
+		if isState(s.Kind) {
 			usual += a.usualOf(s.key)
+		} else {
+			usual += pushdapi.SketchCount(s.users) * a.usualOf(s.key) / max(s.counts.last(recentSteps).mean(), countMin)
 		}
 	}
-	isNew := h.failed > (1+scale)*usual
-	if h.exceeds(scale*e.shareMin) && (isNew || !isOpen || h.exceeds(e.shareMin)) {
-		return true
+	now := chance.Share{Part: h.failed, Of: h.of}
+	above := func(ratio float64) bool {
+		return now.Exceeds(now.Past(max(ratio, strayShare)), chance.Threshold{Excess: scale * riseMin * e.shareMin, Z: scale * zMin})
 	}
-	return e.rare && isNew && h.failed >= usersMin && h.exceeds(scale*riseMin) && (isOpen || a.isEstablished(failures[0].App))
+	if h.exceeds(e.shareMin) {
+		return above(min(usual/h.of, e.shareMin/2))
+	}
+	return above(usual/h.of) && (isOpen || a.isEstablished(failures[0].App))
 }
 
 // contrast points at the nodes themselves if only they refuse logins.
@@ -229,65 +229,6 @@ func (a *assessment) joinRenamed() {
 	})
 }
 
-// absorbMissing replaces the incidents of missing users with the failure that explains them.
-func (a *assessment) absorbMissing(open *entry) {
-	a.open = slices.DeleteFunc(a.open, func(e *entry) bool {
-		explained := e.ID.Kind == kindUsers && (open.App == "" || open.App == e.App) && !e.Since.Before(open.Since.Add(-abruptTime))
-		if explained {
-			open.Awaited = include(open.Awaited, e.ID)
-		}
-		return explained
-	})
-}
-
-// displaced returns the successes that fell when a failure began, if the failure names no user or token. Scanners do
-// not cause such a fall.
-func (a *assessment) displaced(id key, e *effect, steps int) (fallen []key) {
-	began := a.ago(steps + 2)
-	if open := a.entry(id); open != nil {
-		began = open.Since.Add(-2 * Step)
-	}
-	if id.Kind == pushdapi.RequestAPISilent { // which the kernel finds only after 15 s without traffic
-		began = began.Add(-quietSteps * Step)
-	}
-	for _, k := range a.fallen() {
-		logins := e.beforeLogin && (id.App == "" || id.App == k.App) && (k.Kind == kindUsers || k.Kind == pushdapi.RequestConnect && a.falls[key{Kind: kindUsers, App: k.App}] == 0 && a.isShrinking(k.App))
-		nodeCutOff := k.Kind == kindEntry && len(a.taking) > 1 && a.remaining(k) <= stoppedShare
-		messages := (e.anonymous || id.Part == unknownToken) && (k.Kind == pushdapi.RequestPublish || nodeCutOff) && !a.takenOver(k)
-		if (logins || messages) && !a.usual[k].Fell.Before(began) && !(logins && a.left(k.App)) {
-			fallen = append(fallen, k)
-		}
-	}
-	return fallen
-}
-
-// isShrinking reports whether an application has fewer connections than a minute ago. Connects that fill a fleet end
-// by themselves.
-func (a *assessment) isShrinking(app string) bool {
-	c := a.of(key{Kind: kindUsers, App: app}).last(a.known)
-	return c.now() <= c[0]-usersMin
-}
-
-// shortfall is the harm of a failure that only the fall of other series shows.
-func (a *assessment) shortfall(e *effect, fallen []key) (h harm) {
-	byNode := slices.ContainsFunc(fallen, func(k key) bool { return k.Kind == kindEntry })
-	for _, k := range fallen {
-		if byNode && k.Kind != kindEntry { // the tokens count the same messages
-			continue
-		}
-		if k.Kind == pushdapi.RequestConnect {
-			k.Kind = kindUsers
-		}
-		h.failed += max(0, a.usualOf(k)-a.of(k).last(lastingSteps).mean())
-		h.of += a.usualOf(k)
-	}
-	if e.requests != "" {
-		h.of = h.failed + a.successes(e.of, "", "").last(lastingSteps).mean()
-	}
-	h.share = h.failed / max(h.of, countMin)
-	return h
-}
-
 // countProofs counts the successes since the last failure of an incident, and those in the step of that failure.
 func (a *assessment) countProofs(open *entry, e *effect) {
 	if e.proof == "" {
@@ -301,6 +242,15 @@ func (a *assessment) countProofs(open *entry, e *effect) {
 		}
 	}
 	open.Proven += successes.now()
+}
+
+// noticeLoop reports that many clients keep reconnecting.
+func (a *assessment) noticeLoop(e *effect, s *series, steps int) {
+	if h := a.measure(e, []*series{s}, steps); s.Kind == pushdapi.RequestLoop && h.exceeds(e.shareMin) {
+		loop := entry{Incident: pushdapi.Incident{Code: e.code, App: s.App, Since: a.ago(steps)}}
+		describeFailure(&loop, e, h, []*series{s}, steps)
+		a.notices = append(a.notices, loop.Incident)
+	}
 }
 
 // noticeUntested reports a test login that has never passed.
@@ -328,7 +278,7 @@ func describeFailure(open *entry, e *effect, h harm, risen []*series, steps int)
 	steps = min(steps, recentSteps)
 	top := slices.MaxFunc(risen, func(a, b *series) int {
 		byCount := cmp.Compare(a.counts.last(steps).sum(), b.counts.last(steps).sum())
-		if !e.state {
+		if !isState(a.Kind) {
 			return byCount
 		}
 		return cmp.Or(cmp.Compare(pushdapi.SketchCount(a.users), pushdapi.SketchCount(b.users)), byCount)
@@ -346,7 +296,7 @@ func describeFailure(open *entry, e *effect, h harm, risen []*series, steps int)
 		from = ", last from " + top.source
 	}
 	rate := perSecond(top.counts.last(steps).mean())
-	if e.state && top.counts.last(quietSteps).sum() == 0 {
+	if isState(top.Kind) && top.counts.last(quietSteps).sum() == 0 {
 		rate = "no new failures, but these users have not been served since"
 	}
 	open.Evidence = fmt.Sprintf("%s with the reason %q (%s%s)%s", e.counted, top.Reason, rate, from, explain(top.Kind, top.Reason, top.detail))

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
@@ -18,9 +19,10 @@ const (
 
 // The kinds of series, beside the requests of package pushdapi.
 const (
-	kindConnections = "connections" // a level, not a count
-	kindOnline      = "online"      // connected users, likewise; releases up to 0.5.0 count only connections
-	kindEntry       = "entry"       // messages published through a node
+	kindConnections = "connections"         // a level, not a count
+	kindOnline      = pushdapi.SeriesOnline // connected users, likewise; releases up to 0.5.0 count only connections
+	kindLogin       = "login"               // sessions other than polls
+	kindEntry       = "entry"               // messages published through a node
 	kindPublished   = "published"
 	kindDelivered   = "delivered"
 	kindGroup       = "group" // group messages and broadcasts that found a recipient
@@ -45,14 +47,19 @@ type History struct {
 	last   map[key]pushdapi.Series
 	series []pushdapi.Series  // without those that are all 0; never changed, because samples share it
 	past   map[string][]int64 // likewise; see pushdapi.Stats.PastConnections
+	harms  []keeperapi.Harm   // likewise
 }
 
 // Record adds a sample to the history, and the history to the sample.
 func (h *History) Record(s *pushdapi.Stats) {
 	at := s.At.Truncate(Step)
 	if !at.Equal(h.at) && len(s.SilentLoop) == 0 { // a silent loop's counters are missing
+		before := h.harms
 		h.endStep(at, s)
+		s.Series = h.series
+		h.harms = withUsual(harmsOf(s), before)
 	}
+	s.Harms = h.harms
 	s.Series, s.PastConnections = h.series, h.past
 }
 
@@ -109,6 +116,7 @@ func totals(s *pushdapi.Stats) []pushdapi.Series {
 	}
 	for app, online := range s.Online {
 		all = append(all, pushdapi.Series{SeriesKey: key{Kind: kindOnline, App: app}, Total: uint64(online.Users), Users: online.Sketch})
+		add(key{Kind: kindLogin, App: app}, online.Logins)
 	}
 	published := growth(s.Totals.Published, s.CheckPublished)
 	add(key{Kind: kindEntry, Part: s.Node}, published)

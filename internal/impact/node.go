@@ -1,25 +1,30 @@
 package impact
 
 import (
+	"fmt"
+	"maps"
 	"slices"
+	"time"
 
+	"github.com/pushfleet/pushfleet/internal/chance"
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
-// This file judges one node by itself, for guards and rollouts. Users whom an operator blocks are no harm there.
+// This file measures one node by itself, for guards and rollouts.
 
-// UnservedShare returns the share of a node's users who are unserved now, or in the last 30 s were locked out, were cut
-// off or missed a refused message. It is 0 if that is only one of several users.
-func UnservedShare(s *pushdapi.Stats) float64 {
+// hurtUsers counts a node's users who are unserved now, or in the last 30 s were locked out, were cut off or missed a
+// refused message. text says what has happened to most of them.
+func hurtUsers(failures []pushdapi.Series, connected int64) (hurt chance.Share, text string) {
 	var all, away pushdapi.Numbers
-	for _, failure := range s.Failures {
+	var most float64
+	for _, failure := range failures {
 		e := effectOf(failure.Kind)
 		if failure.Kind == pushdapi.RequestUnsent {
-			all = pushdapi.AddToSketch(all, failure.Users...)
+			e = &effect{text: "miss messages that the server API refuses"}
 		}
 		intended := failure.Kind == pushdapi.RequestBlocked || failure.Reason == "kicked"
-		// These clients get their messages. Short sessions that the node ends count as RequestClose.
-		served := failure.Kind == pushdapi.RequestLoop || failure.Kind == pushdapi.RequestUnacked
+		served := isAmbiguous(failure.SeriesKey) || failure.Kind == pushdapi.RequestUnacked
 		if e == nil || e.requests != "" || intended || served || routine(failure.SeriesKey) {
 			continue
 		}
@@ -27,18 +32,61 @@ func UnservedShare(s *pushdapi.Stats) float64 {
 		if e.beforeLogin {
 			away = pushdapi.AddToSketch(away, failure.Users...)
 		}
+		if users := pushdapi.SketchCount(failure.Users); users > most {
+			most = users
+			text = fmt.Sprintf("%s, with the reason %q", e.text, failure.Reason)
+		}
 	}
-	unserved, users := pushdapi.SketchCount(all), float64(s.Online[""].Users)+pushdapi.SketchCount(away)
-	if unserved == 0 || unserved == 1 && users > 1 {
-		return 0
-	}
-	return unserved / max(users, unserved)
+	users := pushdapi.SketchCount(all)
+	return chance.Share{Part: users, Of: max(users, float64(connected)+pushdapi.SketchCount(away))}, text
 }
 
-// OfNode returns the incidents that the failures of one node show, measured against that node's own users.
-func OfNode(s *pushdapi.Stats) []pushdapi.Incident {
-	incidents := new(State).Next(s.At, s.Node, []Reading{ReadingOf(s)}, true).Impact().Incidents
-	return slices.DeleteFunc(incidents, func(i pushdapi.Incident) bool {
-		return i.Code == codeClientsBlocked || len(i.Nodes) == 0 // as for failed tests of other nodes
-	})
+// UnservedShare returns the share of a node's users who are hurt. It is 0 if that is only one of several users.
+func UnservedShare(s *pushdapi.Stats) float64 {
+	hurt, _ := hurtUsers(s.Failures, s.Online[""].Users)
+	if hurt.Part == 1 && hurt.Of > 1 {
+		return 0
+	}
+	return hurt.Ratio()
+}
+
+// harmsOf returns the shares that rollouts compare. Delays and failed requests count once they last, as in incidents.
+func harmsOf(s *pushdapi.Stats) []keeperapi.Harm {
+	a := &assessment{window: windowOf([]Reading{ReadingOf(s)}, true)}
+	failures := map[string][]pushdapi.Series{} // by application
+	requests := map[string]keeperapi.Harm{}
+	for _, one := range a.sorted() {
+		e := effectOf(one.Kind)
+		switch {
+		case one.Reason == "" || one.Kind == pushdapi.RequestTest:
+		case e != nil && (e.symptom || e.requests != "") && a.stepsOf(one, e, false) == 0:
+		case e != nil && e.requests != "":
+			if h := a.measure(e, []*series{one}, quietSteps); h.enough && h.share > requests[e.requests].Ratio() {
+				requests[e.requests] = keeperapi.Harm{Kind: e.requests, Share: chance.Share{Part: h.failed, Of: h.failed / h.share}, Text: fmt.Sprintf("%s, with the reason %q", e.text, one.Reason)}
+			}
+		default:
+			for _, app := range slices.Compact([]string{"", one.App}) {
+				failures[app] = append(failures[app], pushdapi.Series{SeriesKey: one.key, Users: one.users})
+			}
+		}
+	}
+	everyone := s.Online[""]
+	all := []keeperapi.Harm{{Kind: keeperapi.HarmSilent, Share: chance.Share{Part: float64(everyone.Silent), Of: float64(everyone.Users)}, Text: "have stopped answering"}}
+	for app, online := range s.Online {
+		hurt, text := hurtUsers(failures[app], online.Users)
+		all = append(all, keeperapi.Harm{Kind: keeperapi.HarmUnserved, App: app, Share: hurt, Text: text})
+	}
+	return slices.AppendSeq(all, maps.Values(requests))
+}
+
+// withUsual gives each harm its usual ratio, continuing from the previous step.
+func withUsual(harms, before []keeperapi.Harm) []keeperapi.Harm {
+	for i := range harms {
+		for _, old := range before {
+			if h := &harms[i]; old.Kind == h.Kind && old.App == h.App {
+				h.Usual = towards(old.Usual, old.Ratio(), time.Minute)
+			}
+		}
+	}
+	return harms
 }

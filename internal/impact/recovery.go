@@ -1,16 +1,22 @@
 package impact
 
 import (
+	"fmt"
 	"slices"
 
+	"github.com/pushfleet/pushfleet/internal/cohort"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/units"
 )
 
 // recovered reports whether there is evidence that an incident is over. The end of its failures is not enough, because
 // users who cannot be served give up.
 func (a *assessment) recovered(e *entry) bool {
 	effect := effectOf(e.ID.Kind)
-	if effect != nil && !e.Quiet {
+	if effect == nil { // the incident of a cohort, or a fall that release 0.6.0 took for an incident
+		return !slices.ContainsFunc(a.cohorts.Outages, func(o cohort.Outage) bool { return keyOfCohort(o.ID) == e.ID })
+	}
+	if !e.Quiet {
 		return false
 	}
 	e.Deserted = a.deserted(e)
@@ -27,7 +33,7 @@ func (a *assessment) recovered(e *entry) bool {
 	case e.ID.Kind == pushdapi.RequestTest: // a test that is no longer made has no address or peer left
 		return a.covered == windowSteps && !slices.ContainsFunc(e.Failures, func(k key) bool { return a.of(k).sum() > 0 })
 	}
-	return effect != nil && effect.beforeLogin && a.isBack(key{Kind: kindConnections, App: e.App})
+	return effect.beforeLogin && a.isBack(key{Kind: kindConnections, App: e.App})
 }
 
 // deserted returns a node on which users had an incident's failures, and which has none of the application's clients
@@ -45,30 +51,50 @@ func (a *assessment) deserted(e *entry) (node string) {
 	return ""
 }
 
-// returned reports whether a fallen success is back. proven says that logins work again.
-func (a *assessment) returned(k key, proven bool) bool {
-	if a.known < lastingSteps {
-		return false
+// await makes an incident wait for the users or messages that have gone missing during its failures.
+func (a *assessment) await(open *entry, e *effect) {
+	refused := e.beforeLogin && open.ID.Kind != pushdapi.RequestSlowLogin
+	for _, k := range a.fallen() {
+		lockedOut := refused && k.Kind == kindUsers && (open.App == "" || open.App == k.App) && 2*float64(open.Users) >= a.missing(k.App)
+		if lockedOut || k.Kind == pushdapi.RequestPublish && k == (key{Kind: open.ID.Kind, Part: open.ID.Part}) {
+			open.Awaited = include(open.Awaited, k)
+		}
 	}
-	share, ok := a.reach(k.App, a.stepsFor(key{Kind: kindPublished, App: k.App}))
-	served := ok && share >= 1-fallShare
-	switch k.Kind {
-	case kindUsers: // after a long outage, the time of day may have fewer users
-		return a.isBack(k) || served && proven
-	case kindDelivered:
-		return served
-	}
-	return a.remaining(k) > stoppedShare || a.takenOver(k)
 }
 
-// stepsFor returns the fewest steps that have enough events of a series for a share, or else all known steps.
-func (a *assessment) stepsFor(k key) int {
-	const events = 100
-	steps := lastingSteps
-	for steps < a.known && a.of(k).last(steps).sum() < events {
-		steps++
+// missing returns how many connections an application has fewer than usual.
+func (a *assessment) missing(app string) float64 {
+	k := key{Kind: kindUsers, App: app}
+	return max(0, a.usualOf(k)-a.of(k).now())
+}
+
+// describeMissing counts the users who have given up after the failures of an incident.
+func (a *assessment) describeMissing(e *entry) {
+	var missing, usual float64
+	for _, k := range e.Awaited {
+		if k.Kind == kindUsers {
+			missing += a.missing(k.App)
+			usual += a.usualOf(k)
+		}
 	}
-	return steps
+	if usual > 0 && e.Quiet && a.known >= lastingSteps {
+		usual = max(usual, a.usualOf(a.population(effectOf(e.ID.Kind), e.ID)))
+		e.Users = int64(missing + 0.5)
+		e.Share = missing / usual
+		e.Message = fmt.Sprintf("%s of the usual %s are missing", units.Count(e.Users), units.Plural(int64(usual+0.5), "user"))
+	}
+}
+
+// returned reports whether a fallen success is back. proven says that logins work again.
+func (a *assessment) returned(k key, proven bool) bool {
+	switch {
+	case a.known < lastingSteps:
+		return false
+	case k.Kind == kindUsers: // after a long outage, the time of day may have fewer users and fewer messages
+		published, delivered := a.remaining(key{Kind: kindPublished, App: k.App}), a.remaining(key{Kind: kindDelivered, App: k.App})
+		return a.isBack(k) || proven && published > 0 && min(delivered, a.remaining(k)) >= (1-fallShare)*published
+	}
+	return a.remaining(k) > stoppedShare || a.takenOver(k)
 }
 
 // isBack reports whether connections are near their usual level.

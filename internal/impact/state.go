@@ -1,8 +1,10 @@
 // Package impact measures which users of a fleet are not served, and since when. Each node keeps one History of
 // its counts. State.Next adds up the last minute of all nodes, and compares it with the usual levels.
 //
-// A failure that rises and hurts enough users opens an incident. So does a fall of the traffic, but only with
-// evidence of harm; without that it is a notice. An incident ends with evidence of recovery, and the levels that it
+// A failure that rises and hurts enough users opens an incident. So does a cohort whose users fall silent; see
+// package cohort. A change in the shape of the traffic is only a notice.
+//
+// An incident ends with evidence of recovery, and the levels that it
 // concerns are not learned while it lasts. An acknowledged incident stays listed, but is no problem unless it grows.
 //
 // The package does no I/O and reads no clock.
@@ -13,6 +15,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/cohort"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
@@ -32,6 +35,7 @@ type State struct {
 	Usual   []level             `json:"usual,omitempty"`
 	Open    []entry             `json:"open,omitempty"`
 	Notices []pushdapi.Incident `json:"notices,omitempty"`
+	Cohorts cohort.State        `json:"cohorts,omitzero"`
 }
 
 // entry is an open incident.
@@ -50,12 +54,14 @@ type entry struct {
 // assessment is one run of State.Next.
 type assessment struct {
 	*window
-	now     time.Time
-	young   bool // the fleet has had no time to learn its chronic failures
-	usual   map[key]*level
-	falls   map[key]int // the result of fall for each success that has fallen
-	open    []*entry
-	notices []pushdapi.Incident
+	now      time.Time
+	young    bool // the fleet has had no time to learn its chronic failures
+	usual    map[key]*level
+	falls    map[key]int // the result of fall for each success that has fallen
+	open     []*entry
+	accepted []key // the IDs of the incidents that have just become the usual state
+	cohorts  cohort.State
+	notices  []pushdapi.Incident
 }
 
 // Next returns the state after one more step. by is the node that assesses, and complete says that every node that it
@@ -78,11 +84,12 @@ func (s *State) Next(now time.Time, by string, readings []Reading, complete bool
 	a.findFalls()
 	a.assessFailures()
 	a.joinRenamed()
-	a.assessFalls()
+	a.assessCohorts(&s.Cohorts, readings)
 	a.open = slices.DeleteFunc(a.open, a.recovered)
+	a.noticeFalls()
 	a.learn()
 
-	next := &State{Format: Format, Round: s.Round + 1, At: now, By: by, Nodes: len(readings), Usual: a.levels(), Notices: a.notices}
+	next := &State{Format: Format, Round: s.Round + 1, At: now, By: by, Nodes: len(readings), Usual: a.levels(), Notices: a.notices, Cohorts: a.cohorts}
 	for _, e := range a.open {
 		a.describeMissing(e)
 		e.returnIfGrown()
@@ -97,7 +104,7 @@ func (s *State) Impact() *pushdapi.Impact {
 	if s.Round == 0 {
 		return nil
 	}
-	impact := &pushdapi.Impact{At: s.At, By: s.By, Nodes: s.Nodes, Notices: s.Notices}
+	impact := &pushdapi.Impact{At: s.At, By: s.By, Nodes: s.Nodes, Notices: s.Notices, UsualSilent: s.Cohorts.Usual().Silent}
 	for i := range s.Open {
 		switch e := &s.Open[i]; {
 		case !e.Acknowledged:

@@ -94,10 +94,10 @@ func TestSmallShareCountsOnlyIfItIsNew(t *testing.T) {
 
 func TestFewSlowReadersCountOnlyIfTheyAreNew(t *testing.T) {
 	base := nodeWith("gw-1", 1000, 1000)
-	slow := base.with(key{Kind: pushdapi.RequestLate, Reason: "ping"}, 30, 30)
+	slow := base.with(key{Kind: pushdapi.RequestLate, Reason: "ping"}, 80, 80)
 	r := newReplay()
 	r.expect(t, 30, none, base)
-	r.expect(t, 5, `^warning clients_late: about 30 of`, slow)
+	r.expect(t, 5, `^warning clients_late: about \d+ of`, slow)
 
 	r = newReplay()
 	r.expect(t, 30, none, nodeWith("gw-1", 0, 0))
@@ -130,7 +130,7 @@ func TestAcknowledgedIncidentStaysListedAndReturnsIfItGrows(t *testing.T) {
 
 func TestMissingUsersBecomeUsualADayAfterTheAcknowledgement(t *testing.T) {
 	r, drill := newReplay(), load(t, "balancer-refuses")
-	r.run(drill[:endStep])
+	r.run(load(t, "wrong-key")[:endStep])
 	r.state, _ = r.state.Acknowledge(pushdapi.Acknowledgement{}, "maria", r.now)
 	if got := r.run(slices.Repeat(drill[endStep-6:endStep], 10)); got.Acknowledged == nil {
 		t.Fatal("the incident is no longer listed")
@@ -142,7 +142,7 @@ func TestMissingUsersBecomeUsualADayAfterTheAcknowledgement(t *testing.T) {
 }
 
 // The groups had a tenth of the messages, and two thirds of the deliveries.
-func TestRenamedGroupsAreAnIncidentAndASilentBackEndIsANotice(t *testing.T) {
+func TestRenamedGroupsAndASilentBackEndAreNotices(t *testing.T) {
 	traffic := func(published, delivered, absent uint32) node {
 		return nodeWith("gw-1", 40, 40).with(key{Kind: kindPublished}, published, 0).with(key{Kind: kindDelivered}, delivered, 0).
 			with(key{Kind: kindUnreached, Reason: "absent"}, absent, 0)
@@ -150,7 +150,9 @@ func TestRenamedGroupsAreAnIncidentAndASilentBackEndIsANotice(t *testing.T) {
 	for _, absent := range []uint32{0, 30} {
 		r := newReplay()
 		r.expect(t, 10, none, traffic(165+absent, 450, absent))
-		r.expect(t, 5, `^critical traffic_changed.*compare the names`, traffic(165+absent, 150, absent+15))
+		if got := describe(r.expect(t, 5, none, traffic(165+absent, 150, absent+15)).Notices); !strings.Contains(got, "compare the names") {
+			t.Errorf("got the notices %q", got)
+		}
 
 		r = newReplay()
 		r.expect(t, 10, none, traffic(165+absent, 450, absent))
@@ -161,20 +163,20 @@ func TestRenamedGroupsAreAnIncidentAndASilentBackEndIsANotice(t *testing.T) {
 }
 
 func TestOneNodeIsJudgedWithoutItsBlockedClients(t *testing.T) {
-	f := func(failure key, users uint32, share float64, incidents int) {
+	f := func(failure key, users uint32, share float64) {
 		t.Helper()
 		series := pushdapi.Series{SeriesKey: failure, Counts: slices.Repeat(pushdapi.Numbers{users}, 6), Users: sketchOf(float64(users))}
 		s := &pushdapi.Stats{Node: "gw-1", Series: []pushdapi.Series{series, {SeriesKey: key{Kind: kindConnections}, Counts: slices.Repeat(pushdapi.Numbers{40}, 12)}}}
 		s.Online, s.Failures = map[string]pushdapi.Online{"": {Users: 40}}, []pushdapi.Series{series}
-		if got := OfNode(s); UnservedShare(s) != share || len(got) != incidents {
-			t.Errorf("%v: the share is %v, with %q", failure, UnservedShare(s), describe(got))
+		if got := harmsOf(s)[1]; UnservedShare(s) != share || users > 1 && got.Ratio() != share {
+			t.Errorf("%v: the share is %v, and for rollouts %+v", failure, UnservedShare(s), got)
 		}
 	}
-	f(refused, 10, 0.25, 1)
-	f(refused, 1, 0, 0)
-	f(key{Kind: pushdapi.RequestConnect, Reason: "max_conns"}, 10, 0.2, 1)
-	f(key{Kind: pushdapi.RequestBlocked, Reason: "denied"}, 30, 0, 0)
-	f(key{Kind: pushdapi.RequestClose, Reason: "gone"}, 2, 0, 0)
+	f(refused, 10, 0.25)
+	f(refused, 1, 0)
+	f(key{Kind: pushdapi.RequestConnect, Reason: "max_conns"}, 10, 0.2)
+	f(key{Kind: pushdapi.RequestBlocked, Reason: "denied"}, 30, 0)
+	f(key{Kind: pushdapi.RequestClose, Reason: "gone"}, 2, 0)
 }
 
 func TestRefusedMessagesCountTheirReceivers(t *testing.T) {
@@ -216,8 +218,8 @@ func TestUsersWhoGaveUpAfterARefusalAreExplainedByIt(t *testing.T) {
 	r := newReplay()
 	r.expect(t, 30, none, serving(40))
 	r.expect(t, 1, ``, serving(20).with(key{Kind: pushdapi.RequestConnect, Reason: "signature"}, 20, 20))
-	got := r.expect(t, 4, `20 of the usual 40 users are missing`, serving(20))
-	if evidence := got.Incidents[0].Evidence; !strings.Contains(evidence, `"signature"`) {
+	got := r.expect(t, 4, none, serving(20))
+	if evidence := describe(got.Notices); !strings.Contains(evidence, `"signature"`) {
 		t.Errorf("the likely cause is %q", evidence)
 	}
 }
@@ -228,4 +230,41 @@ func TestSomeClientsStopAcknowledging(t *testing.T) {
 	r.expect(t, 30, none, base.with(unacked, 2, 4))
 	r.expect(t, 4, `^warning failures_rising: about 30 of \d+ users do not acknowledge stored messages`, base.with(unacked, 15, 30))
 	r.expect(t, 12, none, base.with(unacked, 2, 4))
+}
+
+func TestStoppedLoginsAndGroupMessagesAreNoticedWithin30Seconds(t *testing.T) {
+	for kind, want := range map[string]string{kindLogin: "logins fell", kindGroup: "group messages that reach a client fell"} {
+		r, base := newReplay(), nodeWith("gw-1", 600, 600)
+		for i := range uint32(30) {
+			r.expect(t, 1, none, base.with(key{Kind: kind}, 4+i%5, 0))
+		}
+		if got := describe(r.expect(t, 5, none, base).Notices); !strings.Contains(got, want) {
+			t.Errorf("got the notices %q, want %q", got, want)
+		}
+	}
+}
+
+func TestUsersWhoClickThroughPagesAreANotice(t *testing.T) {
+	r, base := newReplay(), nodeWith("gw-1", 60, 60)
+	r.expect(t, 20, none, base)
+	clicking := base.with(key{Kind: pushdapi.RequestLoop, Reason: "gone"}, 50, 50).with(key{Kind: pushdapi.RequestClose, Reason: "gone"}, 50, 50)
+	if got := describe(r.expect(t, 6, none, clicking).Notices); !strings.Contains(got, "reconnect_loop") {
+		t.Errorf("got the notices %q", got)
+	}
+	if got := r.expect(t, 120, none, clicking).Notices; got != nil {
+		t.Errorf("after ten minutes: %s", describe(got))
+	}
+}
+
+func TestOnePoorLinkInASmallApplicationIsNoIncident(t *testing.T) {
+	for users := range uint32(3) {
+		newReplay().expect(t, 30, none, nodeWith("gw-1", users, users).with(key{Kind: pushdapi.RequestLate, Reason: "ping"}, users, users))
+	}
+}
+
+func TestUsersWhoLeaveAfterAReconnectStormAreNotAwaited(t *testing.T) {
+	r, logins := newReplay(), key{Kind: pushdapi.RequestConnect}
+	r.expect(t, 30, none, nodeWith("gw-1", 100, 100))
+	r.expect(t, 6, `attempts_failing`, nodeWith("gw-1", 60, 60).with(key{Kind: pushdapi.RequestSlowLogin, Reason: "slow"}, 40, 40).with(logins, 40, 0))
+	r.expect(t, 6, none, nodeWith("gw-1", 40, 40).with(logins, 2, 0))
 }

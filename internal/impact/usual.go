@@ -68,7 +68,7 @@ func (e *entry) concerned() []key {
 		all = append(all, key{Kind: kindConnections, App: e.App}, key{Kind: kindUsers, App: e.App})
 	}
 	for _, k := range e.Awaited {
-		if k.Kind == kindUsers || k.Kind == kindDelivered {
+		if k.Kind == kindUsers {
 			all = append(all, key{Kind: kindPublished, App: k.App}, key{Kind: kindDelivered, App: k.App})
 		}
 	}
@@ -77,6 +77,7 @@ func (e *entry) concerned() []key {
 
 // accept makes the current counts the usual levels of an incident.
 func (a *assessment) accept(e *entry) {
+	a.accepted = append(a.accepted, e.ID)
 	for _, k := range e.concerned() {
 		c := a.of(k)
 		if k.Reason != "" {
@@ -108,17 +109,10 @@ func (a *assessment) learn() {
 			if s.counts.now() > 0 {
 				a.set(s.key, 1)
 			}
-		case s.Kind == kindLeave && a.isEmptying(): // these users are not replaced, as the usual ones are
-		case s.Kind != kindCheck && a.known >= recentSteps:
+		case s.Kind != kindCheck && s.Kind != kindLeave && a.known >= recentSteps:
 			a.learnSuccess(s.key, s.counts.last(a.known))
 		}
 	}
-}
-
-// isEmptying reports whether the fleet has clearly fewer connections than a minute ago.
-func (a *assessment) isEmptying() bool {
-	c := a.of(key{Kind: kindConnections}).last(max(a.known, 1))
-	return c.now() < (1-fallShare)*c[0]
 }
 
 func towards(from, to float64, within time.Duration) float64 {
@@ -147,19 +141,22 @@ func (a *assessment) learnFailure(s *series) {
 	e, usual := effectOf(s.Kind), a.usualOf(s.key)
 	earlier := s.counts[:windowSteps-recentSteps].mean() // before a rise could have been found
 	recent := s.counts.last(recentSteps).mean()
-	if e != nil && e.state {
+	if isAmbiguous(s.key) { // any level of it may be usual
+		e = nil
+	}
+	if isState(s.Kind) {
 		earlier, recent = pushdapi.SketchCount(s.users), pushdapi.SketchCount(s.users)
 	}
 	switch {
 	case a.covered == 0:
 	case e != nil && e.chronic && a.young:
 		a.set(s.key, max(usual, s.counts.last(a.covered).mean()))
-	case e != nil && e.rare && !a.isEstablished(s.App) && !a.measure(e, []*series{s}, recentSteps).exceeds(e.shareMin):
+	case e != nil && e.requests == "" && !a.isEstablished(s.App) && !a.measure(e, []*series{s}, recentSteps).exceeds(e.shareMin):
 		a.set(s.key, max(usual, recent))
 	case a.covered < windowSteps:
 	case e != nil && e.chronic && earlier < usual:
 		a.set(s.key, towards(usual, earlier, forgetTime))
-	case recent < usual/4 && (e == nil || !e.chronic): // the cause is gone, and its return is news
+	case recent < usual/4 && usual >= requestsMin && (e == nil || !e.chronic): // the cause is gone, and its return is news
 		a.set(s.key, recent)
 	case e == nil || e.chronic || earlier < usual || !a.measure(e, []*series{s}, recentSteps).exceeds(e.shareMin):
 		a.set(s.key, towards(usual, earlier, learnTime))

@@ -6,6 +6,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/pushfleet/pushfleet/internal/cohort"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
@@ -19,9 +20,11 @@ type Reading struct {
 	Node   string            `json:"node"`
 	Series []pushdapi.Series `json:"series"`
 	Closed bool              `json:"closed,omitempty"` // the node takes no clients, as after a drain
+
+	Cohorts cohort.Table `json:"cohorts,omitzero"` // releases up to 0.6.0 have none
 }
 
-// ReadingOf returns the reading in a sample that has passed History.Record.
+// ReadingOf returns the reading in a sample that has passed History.Record, without its cohorts.
 func ReadingOf(s *pushdapi.Stats) Reading {
 	r := Reading{Node: s.Node, Closed: !s.Ready()}
 	for _, one := range s.Series {
@@ -29,6 +32,15 @@ func ReadingOf(s *pushdapi.Stats) Reading {
 		if slices.Max(one.Counts) > 0 || len(one.Users) > 0 || one.SeriesKey == (key{Kind: kindConnections}) {
 			r.Series = append(r.Series, one)
 		}
+	}
+	return r
+}
+
+// Reading returns a node's reading for the next call of Next.
+func (s *State) Reading(sample *pushdapi.Stats) Reading {
+	r := ReadingOf(sample)
+	if !sample.Shadow {
+		r.Cohorts = s.Cohorts.Table(sample.Node, sample.Sampled)
 	}
 	return r
 }
@@ -128,24 +140,20 @@ func inUsers(all []pushdapi.Series) []pushdapi.Series {
 	return all
 }
 
-// countUsersOnce corrects the sums of connected users for the users who are on several nodes. The nodes' sketches show
-// how common that is.
+// countUsersOnce corrects the sums of connected users for the users who are on several nodes.
 func (w *window) countUsersOnce(readings []Reading) {
-	sightings := map[*series]float64{}
+	sketches := map[string][]pushdapi.Numbers{}
 	for _, r := range readings {
 		for _, one := range r.Series {
-			sum := w.series[key{Kind: kindConnections, App: one.App}]
-			if one.Kind != kindOnline || len(one.Users) == 0 {
-				continue
+			if one.Kind == kindOnline {
+				sketches[one.App] = append(sketches[one.App], one.Users)
 			}
-			n, _ := slices.BinarySearch(one.Users, sum.users[len(sum.users)-1]+1)
-			sightings[sum] += float64(n)
 		}
 	}
-	for sum, n := range sightings {
-		share := float64(len(sum.users)) / max(n, float64(len(sum.users)))
-		for i := range sum.counts {
-			sum.counts[i] = math.Round(share * sum.counts[i])
+	for app, all := range sketches {
+		sum, share := w.of(key{Kind: kindConnections, App: app}), pushdapi.DistinctShare(all)
+		for i := range sum {
+			sum[i] = math.Round(share * sum[i])
 		}
 	}
 }
@@ -180,7 +188,7 @@ func (w *window) separateApps() {
 		}
 	}
 	for _, s := range w.sorted() {
-		if s.App != "" && (s.Kind == kindUsers || s.Kind == kindPublished || s.Kind == kindDelivered) {
+		if s.App != "" && (s.Kind == kindUsers || s.Kind == kindLogin || s.Kind == kindPublished || s.Kind == kindDelivered) {
 			w.at(key{Kind: s.Kind}).counts.add(s.counts, -1)
 		}
 	}

@@ -44,6 +44,8 @@ type ConnRow struct {
 	UnackedSeconds float64 `json:"unacked_seconds,omitempty"`
 
 	Lost float64 `json:"lost,omitempty" added:"6"` // messages per second; see Service
+
+	SilentSeconds float64 `json:"silent_seconds,omitempty" added:"7"` // for how long the client has not answered
 }
 
 // WaitingBytes returns the bytes in the queue, the kernel and the network.
@@ -139,6 +141,9 @@ type Conn struct {
 
 	Service *Service `json:"service,omitempty" added:"6"`
 	Harms   []Harm   `json:"harms,omitempty" added:"6"` // empty while the connection is served
+
+	// TimeoutSeconds is about the time until the node closes a connection that stays silent.
+	TimeoutSeconds float64 `json:"timeout_seconds,omitempty" added:"7"`
 }
 
 // ConnTLS is what client and node have agreed on.

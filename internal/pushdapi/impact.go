@@ -15,6 +15,8 @@ type Impact struct {
 	Notices   []Incident `json:"notices,omitempty"`   // changes without evidence of harm
 
 	Acknowledged []Incident `json:"acknowledged,omitempty" added:"6"` // which still last
+
+	UsualSilent float64 `json:"usual_silent,omitempty" added:"7"` // the usual share of silent users, from 0 to 1
 }
 
 // Incident is one way in which the users of one application are not served.
@@ -33,6 +35,10 @@ type Incident struct {
 	Nodes   []string `json:"nodes,omitempty"` // that have counted the failures; empty for the fleet as a whole
 
 	Ack *Acknowledged `json:"ack,omitempty" added:"6"`
+
+	// Cohort names the users who fare worse than the others, such as "network 203.0.113.0/24". Compared has the shares.
+	Cohort   string `json:"cohort,omitempty" added:"7"`
+	Compared string `json:"compared,omitempty" added:"7"`
 }
 
 // Acknowledged says who has acknowledged an incident, and how large the incident was then.

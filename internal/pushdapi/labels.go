@@ -153,6 +153,8 @@ type Bucket struct {
 	RTTSeconds  float64 `json:"rtt_seconds"`  // the longest
 
 	Lost float64 `json:"lost,omitempty" added:"6"`
+
+	Silent int64 `json:"silent,omitempty" added:"7"` // connections whose client does not answer
 }
 
 // Bucket returns the sums for a single connection.
@@ -164,6 +166,9 @@ func (r *ConnRow) Bucket() Bucket {
 	}
 	if b.WaitSeconds >= 1 {
 		b.Late = 1
+	}
+	if r.SilentSeconds > 0 {
+		b.Silent = 1
 	}
 	return b
 }
@@ -180,6 +185,7 @@ func (all Buckets) Add(key string, more *Bucket) {
 	}
 	b.Connections += more.Connections
 	b.Late += more.Late
+	b.Silent += more.Silent
 	b.Queued += more.Queued
 	b.Bytes += more.Bytes
 	b.In += more.In

@@ -1,6 +1,10 @@
 package pushdapi
 
-import "time"
+import (
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+)
 
 // The requests whose outcomes a node counts.
 const (
@@ -86,6 +90,8 @@ type HealthInput struct {
 	APIStrangers                   []TrafficRow                 // refusals that scanners and queries also cause, which APIRefusals omits
 	Failures                       []Series                     // of clients, without Counts
 	Online                         map[string]Online            // by application, where "" is the node
+	Sampled                        []SampledUser                // at most 1,024 of each application
+	Harms                          []keeperapi.Harm             // as of the last step of Series
 	GroupMessages                  uint64                       // that had a recipient on this node
 	Acks                           uint64                       // that the store has confirmed
 	TokenApps                      map[string]string            // the application of each token that is limited to one

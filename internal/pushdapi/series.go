@@ -72,3 +72,21 @@ func SketchCount(sketch Numbers) float64 {
 	}
 	return (sketchSize - 1) * math.MaxUint32 / float64(sketch[sketchSize-1])
 }
+
+// DistinctShare returns the number of different users in some sketches, as a share of the sum of their counts.
+func DistinctShare(sketches []Numbers) float64 {
+	union := AddToSketch(nil, slices.Concat(sketches...)...)
+	if len(union) == 0 {
+		return 1
+	}
+	sightings := 0
+	for _, hash := range slices.Concat(sketches...) {
+		if hash <= union[len(union)-1] {
+			sightings++
+		}
+	}
+	return float64(len(union)) / float64(sightings)
+}
+
+// SeriesOnline is the kind of the series of connected users. It has levels and no counts.
+const SeriesOnline = "online"

@@ -1,6 +1,12 @@
 package pushdapi
 
-import "time"
+import (
+	"cmp"
+	"math"
+	"net/netip"
+	"slices"
+	"time"
+)
 
 // Timely is the age up to which a delivered message counts as on time.
 const Timely = time.Second
@@ -18,6 +24,8 @@ type Service struct {
 	Users    int64         `json:"users,omitempty"`
 	Unserved int64         `json:"unserved,omitempty"` // the part of Users that is not served now; an estimate above 64
 	Totals   ServiceTotals `json:"totals,omitzero"`
+
+	Silent int64 `json:"silent,omitempty" added:"7"` // the part of Users whose clients do not answer; from a sample
 }
 
 // ServiceTotals are the counters of a Service, since the last start or upgrade.
@@ -57,6 +65,9 @@ func (t *ServiceTotals) Add(o *ServiceTotals) {
 	}
 }
 
+// Served returns the number of users who are neither unserved nor silent.
+func (s *Service) Served() int64 { return max(0, s.Users-s.Unserved-s.Silent) }
+
 // Untimely returns the share of the owed messages that were lost, were late or are overdue, over 1, 10 or 100 s.
 func (s *Service) Untimely(seconds int) float64 {
 	return s.shareOfOwed(s.Owed.Of(seconds)-s.Timely.Of(seconds), seconds)
@@ -86,7 +97,36 @@ func (s *Service) Add(o *Service) {
 	s.Lost = s.Lost.Plus(o.Lost)
 	s.Users += o.Users
 	s.Unserved += o.Unserved
+	s.Silent += o.Silent
 	s.Totals.Add(&o.Totals)
+}
+
+// FleetService adds up the service of some nodes, and counts a user who is on several of them once. It returns nil if
+// none of them measures its service.
+func FleetService(nodes []*Stats) (sum *Service) {
+	var online, unserved []Numbers
+	for _, s := range nodes {
+		if s.Service == nil || s.Shadow {
+			continue
+		}
+		sum = cmp.Or(sum, &Service{})
+		sum.Add(s.Service)
+		var harmed Numbers
+		for _, one := range s.Series {
+			if one.SeriesKey == (SeriesKey{Kind: SeriesOnline}) {
+				online = append(online, one.Users)
+			} else if slices.Contains(UnservedKinds(), one.Kind) {
+				harmed = AddToSketch(harmed, one.Users...)
+			}
+		}
+		unserved = append(unserved, harmed)
+	}
+	if sum != nil {
+		sum.Users = int64(math.Round(float64(sum.Users) * DistinctShare(online)))
+		sum.Unserved = min(sum.Users, int64(math.Round(float64(sum.Unserved)*DistinctShare(unserved))))
+		sum.Silent = min(sum.Silent, sum.Users-sum.Unserved)
+	}
+	return sum
 }
 
 // Harm is one way in which a connection is not served now.
@@ -105,13 +145,37 @@ func UnservedKinds() []string {
 
 // The reasons of RequestDelay, which say where messages have waited.
 const (
-	DelayQueue   = "queue"   // on the client's node
-	DelayTransit = "transit" // before they reached that node
-	DelayPaced   = "paced"   // for the budget of broadcast.rate_max
+	DelayQueue    = "queue"    // on the client's node
+	DelayTransit  = "transit"  // before they reached that node
+	DelayPaced    = "paced"    // for the budget of broadcast.rate_max
+	DelayRepeated = "repeated" // after the node had written them, so that the client returned with the same position
 )
 
 // Online is the number of connected users of one application on a node.
 type Online struct {
 	Users  int64
+	Silent int64
+	Logins uint64  // sessions other than polls, since the application last had no users
 	Sketch Numbers // see AddToSketch
+}
+
+// UserState says how a connected user fares. A user with several connections has the highest of their states.
+type UserState uint8
+
+// The states of a user.
+const (
+	UserSilent UserState = iota // the client does not answer, so nobody is known to wait for messages
+	UserServed
+	UserUnserved
+)
+
+// SampledUser is one user in a node's sample of its connected users.
+type SampledUser struct {
+	Hash      uint32 // of the name; the same on all nodes
+	State     UserState
+	Weight    float64 // the number of users for whom this user stands
+	App       string
+	Client    string // as in Labels
+	Transport string
+	Addr      netip.Addr
 }

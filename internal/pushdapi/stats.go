@@ -319,7 +319,7 @@ type Queued struct {
 	Delayed   int64 `json:"delayed,omitempty"`   // that were written a message which had waited over 1 s on this node
 
 	// Of the Late connections:
-	LateSeconds  float64 `json:"late_seconds,omitempty"`  // the longest delay; unlike OldestSeconds, it includes hosts that acknowledge nothing
+	LateSeconds  float64 `json:"late_seconds,omitempty"`  // the longest delay; unlike OldestSeconds, it includes silent clients
 	LateRate     float64 `json:"late_rate,omitempty"`     // messages written per second; their part of Stats.Delivered.S10
 	UnackedBytes int64   `json:"unacked_bytes,omitempty"` // in the kernel and the network
 }

@@ -37,6 +37,21 @@ func (f *facts) ageSentence() string {
 	return fmt.Sprintf("Messages arrive %s late. ", units.Seconds(math.Round(10*f.age())/10))
 }
 
+func (f *facts) isSilent() bool { return f.w.Conn.SilentSeconds > 0 }
+
+// silenceSentence begins the verdict on a client that has stopped answering.
+func (f *facts) silenceSentence() string {
+	c := &f.w.Conn
+	if !f.isSilent() {
+		return ""
+	}
+	text := fmt.Sprintf("The device has been silent for %s. It may be asleep, stalled or without a network. ", units.Seconds(math.Ceil(c.SilentSeconds)))
+	if c.Queued > 0 {
+		text += fmt.Sprintf("Its queue holds %s. ", units.Plural(c.Queued, "message"))
+	}
+	return text + fmt.Sprintf("Unless it answers, the node closes the connection in about %s. ", units.Seconds(math.Ceil(c.TimeoutSeconds)))
+}
+
 // harm returns the first way of a kind in which the connection is not served, or nil.
 func (f *facts) harm(kind string) *pushdapi.Harm {
 	harms := f.w.Conn.Harms
@@ -67,6 +82,8 @@ func (f *facts) losses() (kind Kind, cause, text string) {
 			continue
 		case h.Kind == pushdapi.RequestResume:
 			sentences = append(sentences, fmt.Sprintf("The client missed messages %s ago, and was sent a gap: %s.", ago, cmp.Or(gapCauses()[h.Reason], h.Reason)))
+		case h.Reason == pushdapi.DelayRepeated:
+			sentences = append(sentences, "The client keeps returning with the same position, so the messages written to it do not arrive: a proxy may buffer them.")
 		case h.Kind == pushdapi.RequestDeliver && f.drops == 0:
 			sentences = append(sentences, fmt.Sprintf("Its queue began to drop messages %s ago, with the reason %q.", ago, h.Reason))
 		case h.Kind == pushdapi.RequestUnacked && f.age() == 0:

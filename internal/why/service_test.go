@@ -40,3 +40,10 @@ func TestNodeIsNotBlamedForFarMoreThanItsDelay(t *testing.T) {
 		t.Errorf("got %s and %s", near, far)
 	}
 }
+
+func TestSilentDeviceIsNotHealthy(t *testing.T) {
+	w := &pushdapi.Watched{Conn: pushdapi.Conn{ConnRow: pushdapi.ConnRow{SilentSeconds: 41}, TimeoutSeconds: 34}}
+	if v := Judge(Evidence{Seen: w}); v.Cause != Silent || !strings.Contains(v.Sentence, "silent for 41 s") || !strings.Contains(v.Sentence, "in about 34 s") {
+		t.Errorf("got %+v", v)
+	}
+}

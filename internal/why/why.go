@@ -91,7 +91,7 @@ const (
 
 	Loss   = "loss"   // network: segments are lost
 	Full   = "full"   // network: carries less than is sent
-	Silent = "silent" // network: nothing comes back
+	Silent = "silent" // network or client: nothing comes back
 
 	Burst = "burst" // publisher: far more than usual
 	TTL   = "ttl"   // publisher: messages that end before they can be written
@@ -152,6 +152,9 @@ func Judge(e Evidence) Verdict {
 	switch {
 	case e.Seen == nil:
 		v.Kind, v.Sentence = Unsure, "No data is available for this connection."
+	case f.isSilent() && (v.Held < heldLeast || !decides(top, next)):
+		v.Kind = Client
+		v.Cause = Silent
 	case v.Held < heldLeast && losses != "":
 		v.Kind, v.Cause, v.Held = lossKind, lossCause, 1
 	case v.Held < heldLeast:
@@ -161,7 +164,7 @@ func Judge(e Evidence) Verdict {
 	default:
 		v.Kind, v.Cause, v.Sentence = top.Kind, top.Cause, f.sentence(top)
 	}
-	v.Sentence = strings.TrimSpace(f.ageSentence() + v.Sentence + " " + losses)
+	v.Sentence = strings.TrimSpace(cmp.Or(f.silenceSentence(), f.ageSentence()) + v.Sentence + " " + losses)
 	v.Try = f.hints(v.Kind, v.Cause)
 	return v
 }

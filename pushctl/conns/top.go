@@ -22,7 +22,7 @@ func Top(e *app.Env) *cli.Command {
 		UsageText: "pushctl top [--by COLUMN] [--window S] [--where EXPR] [-n N] [-w [SECONDS]]\n" +
 			"pushctl top --pid P|--unit NAME [--port N,…] [--by COLUMN] [-n N] [-w]\n" +
 			"pushctl top tokens|groups|users|apps|addresses|refusals",
-		Description: `The WAIT column shows how old the messages are when the client gets them, wherever they have waited. BYTES includes data that the client has not acknowledged. LOST/s also counts gaps, and the messages of groups that the client was refused. The DRAIN column estimates the time until the queue is empty. It shows "never" if the queue is growing, and "unsure" if the data is inconclusive.
+		Description: `The WAIT column shows how old the messages are when the client gets them, wherever they have waited. BYTES includes data that the client has not acknowledged. LOST/s also counts gaps, and the messages of groups that the client was refused. The DRAIN column estimates the time until the queue is empty. It shows "never" if the queue is growing, and "unsure" if the data is inconclusive. It shows "silent" for a client that does not answer, such as a sleeping phone. Silent clients rank below the slow readers; list them with "--by silent".
 
 The filter expression EXPR can use these fields: ` + app.List(column.Fields(), "and") + `. Numbers in the expression may have a unit, as in "5s".
 

@@ -185,6 +185,14 @@ func untilLatencySettles(were, are []*pushdapi.Stats) (wait time.Duration) {
 
 func slower(was, is *pushdapi.Stats) bool { return is.OwnLatency().P99 > 2*was.OwnLatency().P99+0.05 }
 
+// harmfulDrops returns the rate of drops without those that nobody was owed, such as the queue of a sleeping phone.
+func harmfulDrops(s *pushdapi.Stats) float64 {
+	if s.Service == nil { // up to release 0.5.0
+		return s.Dropped.S10
+	}
+	return min(s.Dropped.S10, s.Service.Lost.S10)
+}
+
 // comeAndGo is how many clients of a small node may leave by themselves while it is watched.
 const comeAndGo = 10
 
@@ -197,7 +205,7 @@ func worse(was, is *pushdapi.Stats) string {
 		return word
 	case is.Connections.Total*10 < was.Connections.Total*9 && was.Connections.Total-is.Connections.Total > comeAndGo:
 		return fmt.Sprintf("only %s of %s remain", units.Count(is.Connections.Total), units.Plural(was.Connections.Total, "connection"))
-	case is.Dropped.S10 > 2*was.Dropped.S10+1:
+	case harmfulDrops(is) > 2*was.Dropped.S10+1:
 		return fmt.Sprintf("messages are dropped at %s, up from %s", units.Rate(is.Dropped.S10), units.Rate(was.Dropped.S10))
 	case slower(was, is):
 		return fmt.Sprintf("p99 delivery latency is %s, up from %s", units.Seconds(is.OwnLatency().P99), units.Seconds(was.OwnLatency().P99))

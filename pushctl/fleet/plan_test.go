@@ -29,3 +29,12 @@ func TestLatencyDuringTheRestartOfAnotherNodeIsNoVerdict(t *testing.T) {
 		t.Errorf("waits %s, want 16s", got)
 	}
 }
+
+func TestDropsForSilentClientsDoNotStopAPlan(t *testing.T) {
+	for lost, stops := range map[float64]bool{0: false, 50: true} {
+		is := &pushdapi.Stats{Dropped: pushdapi.Windows{S10: 50}, Service: &pushdapi.Service{Lost: pushdapi.Windows{S10: lost}}}
+		if got := worse(&pushdapi.Stats{}, is); (got != "") != stops {
+			t.Errorf("with %v lost messages a second: got %q", lost, got)
+		}
+	}
+}

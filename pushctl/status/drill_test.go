@@ -108,7 +108,7 @@ func TestStatusDrillInProcess(t *testing.T) {
 	var all sync.WaitGroup
 	running := make(chan struct{}, 5) // more fleets in one process can starve the keepers' elections
 	for name, incident := range map[string]func(*drill){
-		"connection limit": drillConnectionLimit, "stalled reader": drillStalledReader, "back end": drillBackEnd, "state directory": drillStateDirectory,
+		"connection limit": drillConnectionLimit, "small queues": drillSmallQueues, "back end": drillBackEnd, "state directory": drillStateDirectory,
 		"certificate": drillCertificate, "keeper failures": drillKeeperFailures, "keeper host": drillKeeperHost, "keeper link": drillKeeperLink,
 		"knob drift": drillKnobDrift, "cloned node": drillClonedNode, "second store": drillSecondStore, "full store": drillFullStore, "external NATS": drillExternalNATS,
 	} {
@@ -126,22 +126,29 @@ func drillConnectionLimit(d *drill) {
 	d.names(health.Nodes, "connections_full", "a")
 }
 
-func drillStalledReader(d *drill) {
+func drillSmallQueues(d *drill) {
 	n := d.node("a", nil, func(c *testnode.Config) {
-		c.Knobs["queue.messages_max"], c.Knobs["queue.normal.policy"] = "1", "drop-newest"
+		c.Knobs["queue.bytes_max"], c.Knobs["queue.normal.policy"] = "1KiB", "drop-newest"
 	})
-	d.connect(n, "u")
-	d.publish(n, "")
+	users := []string{"ann", "bob", "eve", "joe"}
+	for _, user := range users {
+		d.connect(n, user)
+	}
+	n.Eventually("all users are connected", func(s *pushdapi.Stats) bool { return s.Service.Users == 4 })
+	d.load = func() {
+		_, err := n.API.Send(d.Context(), pushdapi.Send{Users: users, Data: fmt.Appendf(nil, `"%02000d"`, 0)})
+		d.must(err)
+	}
 	d.names(health.Delivery, "dropping", "a")
-	d.shows(append(d.flags, "status"), "CRITICAL users since", "about 1 of 1 user", "likely cause their queues drop messages")
+	d.shows(append(d.flags, "status"), "CRITICAL users since", "about 4 of 4 users", "likely cause their queues drop messages")
 	response, err := http.Get("http://" + n.PrivateAddr() + "/metrics")
 	d.must(err)
 	defer response.Body.Close()
-	if page, _ := io.ReadAll(response.Body); !strings.Contains(string(page), `pushd_impact_users{application=""} 1`+"\n") || !strings.Contains(string(page), `pushd_impact_ratio{application=""} 1`+"\n") {
+	if page, _ := io.ReadAll(response.Body); !strings.Contains(string(page), `pushd_impact_users{application=""} 4`+"\n") || !strings.Contains(string(page), `pushd_impact_ratio{application=""} 1`+"\n") {
 		d.Errorf("the metrics lack the incident:\n%s", page)
 	}
-	d.shows(append(d.flags, "status", "ack", "--reason", "a drill"), "acknowledged about 1 of 1 user")
-	d.shows(append(d.flags, "status"), "acknowledged about 1 of 1 user", `"a drill"`)
+	d.shows(append(d.flags, "status", "ack", "--reason", "a drill"), "acknowledged about 4 of 4 users")
+	d.shows(append(d.flags, "status"), "acknowledged about 4 of 4 users", `"a drill"`)
 	d.shows(append(d.flags, "timeline"), "incident began: dropping", "incident acknowledged: dropping, reason: a drill")
 }
 

@@ -41,7 +41,13 @@ func statusImpact(r *health.Report, entry *health.Impact, withConsequences, wide
 	effects := slices.SortedStableFunc(slices.Values(entry.Effects), func(a, b pushdapi.Incident) int { return cmp.Compare(b.Users, a.Users) })
 	effects = slices.CompactFunc(effects, func(a, b pushdapi.Incident) bool { return a.Message == b.Message && slices.Equal(a.Nodes, b.Nodes) })
 	for _, effect := range effects {
+		if strings.HasPrefix(effect.Cohort, "node ") { // the comparison names it
+			effect.Nodes = nil
+		}
 		lines = append(lines, Block(Safe(effect.Message+onNodes(effect.Nodes, r.Nodes)), indent)...)
+	}
+	for _, effect := range effects {
+		lines = append(lines, labelled("compared", Safe(effect.Compared))...)
 	}
 	lines = append(lines, labelled("likely cause", knobText(entry.Cause))...)
 	var also []string
@@ -104,11 +110,11 @@ func sinceText(since, now time.Time) string {
 // statusNotices renders the changes without evidence of harm.
 func statusNotices(r *health.Report) (lines []string) {
 	for _, n := range r.Notices {
-		text := orNone(n.App != "", n.App+": ") + n.Message + orNone(n.Evidence != "", ": "+n.Evidence)
+		text := orNone(n.App != "", n.App+": ") + n.Message
 		if !n.Since.IsZero() {
 			text += " " + sinceText(n.Since, r.At)
 		}
-		lines = append(lines, hang("notice", Safe(text+orNone(n.Next != "", "; if that is unexpected, run "+n.Next)), statusSeverity)...)
+		lines = append(lines, hang("notice", Safe(text+orNone(n.Evidence != "", ": "+n.Evidence)+orNone(n.Next != "", "; if that is unexpected, run "+n.Next)), statusSeverity)...)
 	}
 	return lines
 }

@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -235,8 +236,9 @@ func statsRates(s *pushdapi.Stats, wide bool) []string {
 	lines := []string{
 		windows("connections", units.Count(c.Total), c.Accepted, plus, Fit(counts(c.ByProto, " "), "  ", protos)),
 	}
+	users := cmp.Or(s.Service, &pushdapi.Service{Users: s.Users}) // Stats.Users includes the probes, and omits users between two polls
 	lines = append(lines, join("  users", []string{
-		units.Count(s.Users), orNone(s.Groups > 0, units.Plural(s.Groups, "group")),
+		units.Count(users.Users), orNone(users.Silent > 0, units.Count(users.Silent)+" silent"), orNone(s.Groups > 0, units.Plural(s.Groups, "group")),
 		orNone(c.Handshaking > 0, units.Count(c.Handshaking)+" handshaking"),
 		orNone(c.Max > 0, "limit "+units.Plural(c.Max, "connection"))}))
 	lines = append(append(lines, statsTLS(s)...), statsTee(s)...)

@@ -53,6 +53,7 @@ func Status(r *health.Report, wide bool, st Style) []string {
 	if len(r.Problems)+len(r.Unseen)+len(r.Acknowledged)+len(r.Notices)+len(r.Risks) > 0 {
 		lines = append(lines, "")
 	}
+	lines = append(lines, statusUsers(r)...)
 	lines = append(lines, statusRates(withTimely(r), wide)...)
 	for _, c := range r.Components {
 		word := cmp.Or(map[string]string{health.StateOK: "ok", health.StateUnknown: "??"}[c.State], "!!")
@@ -66,6 +67,20 @@ func Status(r *health.Report, wide bool, st Style) []string {
 		lines = append(lines, statusDifferences(r.Differences, st)...)
 	}
 	return lines
+}
+
+// statusUsers shows how the connected users fare, if there are any.
+func statusUsers(r *health.Report) []string {
+	s := r.Service
+	if s == nil || s.Users == 0 {
+		return nil
+	}
+	share := func(n int64) string { return units.Percent(100 * float64(n) / float64(s.Users)) }
+	usual := orNone(r.UsualSilent >= 0.001, ", usually "+units.Percent(100*r.UsualSilent))
+	text := fmt.Sprintf("%s served, %s unserved%s, %s silent%s", units.Count(s.Served()),
+		units.Count(s.Unserved), orNone(s.Unserved > 0, " ("+share(s.Unserved)+")"),
+		units.Count(s.Silent), orNone(s.Silent > 0, " ("+share(s.Silent)+usual+")"))
+	return append(hang("users", text, statusSeverity), "")
 }
 
 func manyUnserved(s *pushdapi.Service) bool {

@@ -112,7 +112,7 @@ func TestALateReaderIsSeenEverywhere(t *testing.T) {
 		send(t, n, "late", `"x"`)
 	}
 	n.Eventually("the node knows that it is late", func(s *pushdapi.Stats) bool {
-		return s.Queued.Late == 1 && s.Queued.OldestSeconds >= 1 && s.Queued.Messages == 0
+		return s.Queued.Late == 1 && s.Queued.LateSeconds >= 1 && s.Queued.Messages == 0
 	})
 	// Answers lack what a loop does not tell in time.
 	var row pushdapi.ConnRow

@@ -121,6 +121,7 @@ func (l list) metrics(page string) {
 // wait for the latter.
 func connectClients(n *testprogram.Node) {
 	n.T.Helper()
+	var stopped net.Conn
 	for _, user := range []string{"reads", "stopped"} {
 		c, err := net.Dial("tcp", n.ClientAddress())
 		if err != nil {
@@ -134,15 +135,33 @@ func connectClients(n *testprogram.Node) {
 					_, err = c.Read(b)
 				}
 			}()
+		} else {
+			stopped = c
+			_ = c.(*net.TCPConn).SetReadBuffer(64 << 10) // reading would let the buffer grow
 		}
 	}
 	body, _ := json.Marshal(map[string]any{"users": []string{"reads", "stopped"}, "data": strings.Repeat("x", 60_000)})
-	n.Eventually("messages wait", func() bool {
+	send := func() {
 		res, err := n.HTTP.Post("http://node/v1/send", "application/json", bytes.NewReader(body))
 		if err == nil {
 			res.Body.Close()
 		}
+	}
+	n.Eventually("messages wait", func() bool {
+		send()
 		return strings.Contains(n.Get("/v1/top"), `"user":"stopped"`) && strings.Contains(n.Get("/v1/conns/"+connID(n, "stopped")), `"queued":`)
+	})
+	path := "/v1/conns/" + connID(n, "stopped")
+	n.Eventually("the fields of a late client and of a passed check appear", func() bool {
+		send()
+		conn, stats := n.Get(path), n.Get("/v1/stats")
+		if strings.Contains(conn, `"silent_seconds"`) { // only a client with signs of life is unserved
+			_, _ = stopped.Read(make([]byte, 1<<20))
+			return false
+		}
+		isLate := strings.Contains(conn, `"kind":"late"`) && strings.Contains(conn, `"unacked_bytes"`)
+		isCounted := strings.Contains(stats, `"unacked_bytes"`) && regexp.MustCompile(`"users":\d+,"unserved"`).MatchString(stats)
+		return isLate && isCounted && strings.Contains(stats, `"verified"`) || !strings.Contains(stats, `"service"`) // up to release 0.5.0
 	})
 }
 

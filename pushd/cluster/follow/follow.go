@@ -164,3 +164,10 @@ func (f *Follower) Await(ctx context.Context) {
 		}
 	}
 }
+
+func (c *Config) harms() []keeperapi.Harm {
+	if c.Stats == nil || c.Stats() == nil {
+		return nil
+	}
+	return c.Stats().Harms
+}

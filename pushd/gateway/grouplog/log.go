@@ -3,6 +3,7 @@ package grouplog
 import (
 	"math/rand/v2"
 	"sync"
+	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -42,6 +43,7 @@ type Log struct {
 	version uint32  // changes when an index comes to mean another message
 	walked  []Index // by loop: the last message that the loop has begun to give to its members
 	used    uint32  // ms clock when the group last had members
+	evicted uint32  // ms clock of the newest message that was dropped for lack of space; 0 for none
 	search
 
 	imported imported
@@ -96,8 +98,16 @@ const shareOfLog = 8
 func (l *Log) trim() {
 	count, limit := int(l.set.MessagesMax.Get()), l.set.BytesMax.Get()
 	for len(l.entries) > 0 && (len(l.entries) > count || l.bytes > limit/shareOfLog || l.set.bytes.Load() > limit) {
+		l.evicted = max(1, l.entries[0].at)
 		l.dropOldest()
 	}
+}
+
+// Overflowed reports whether the log lacks the space for the messages of the given time.
+func (l *Log) Overflowed(within time.Duration) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.evicted != 0 && int64(l.set.Clock()-l.evicted) < within.Milliseconds()
 }
 
 // append is described at Set.Append.

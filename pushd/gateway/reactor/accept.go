@@ -47,9 +47,8 @@ func (l *Loop) limitUnsent() {
 	}
 }
 
-// ListenDrops counts the connections that this loop's listeners had to turn away,
-// because nobody took those before them in time. (The kernel's ListenOverflows
-// are those of all programs.) Call it on the loop.
+// ListenDrops counts the packets that this loop's listeners have dropped, because their queue was full or a handshake
+// was repeated. Call it on the loop.
 func (l *Loop) ListenDrops() uint64 {
 	n := l.dropped
 	for i, li := range l.lists {

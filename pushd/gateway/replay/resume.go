@@ -127,10 +127,10 @@ func (b Buffer) Replay(after uint32, q *Resume) {
 	messages, expired, holes := b.read(after, b.pos)
 	q.Messages = messages
 	q.Overflow = 0
-	if b.hasDropped(after) {
+	if b.hasDropped(after) && !isAfter(b.base, after) { // an earlier position is from a buffer that has expired
 		q.Overflow = b.First() - after
 	}
-	q.Gap = expired || holes || q.Overflow > 0
+	q.Gap = expired || holes || b.hasDropped(after)
 	if len(messages) > 0 {
 		q.from = messages[0].Pos - 1
 	}

@@ -82,6 +82,9 @@ func (t *Table) Describe(h push.Handle) (d pushdapi.Conn, ok bool) {
 	d.Totals.Received = t.in.Received(slot)
 	src := t.Source()
 	src.Describe(slot, t.conns.NowMS, &d)
+	if c.Silent() {
+		d.TimeoutSeconds = t.heartbeat.TimeLeft(slot, c, time.Duration(d.SilentSeconds*float64(time.Second))).Seconds()
+	}
 	d.Harms = t.conns.Harms(slot, c)
 	unacked := t.conns.Cols.Unacked(slot)
 	d.UnackedBytes, d.UnackedSeconds = int64(unacked.Bytes), unacked.Seconds()
@@ -161,7 +164,7 @@ func (t *Table) Backlog(soft float64) (b Backlog) {
 		if float64(n) >= limit {
 			b.OverHard++
 		}
-		if at, ok := t.conns.Queues.OldestRacy(&t.conns.Conn(slot).Queue); ok {
+		if at, ok := t.conns.Queues.OldestRacy(&t.conns.Conn(slot).Queue); ok && t.conns.Cols.SilentSeconds(slot, now) == 0 {
 			b.OldestSeconds = max(b.OldestSeconds, float64(int32(now-at))/1000)
 		}
 	}
@@ -171,9 +174,8 @@ func (t *Table) Backlog(soft float64) (b Backlog) {
 		b.Late++
 		b.UnackedBytes += int64(unacked.Bytes)
 		b.LateSeconds = max(b.LateSeconds, reads, unacked.Seconds())
-		b.OldestSeconds = max(b.OldestSeconds, reads)
-		if !unacked.Silent { // phones vanish all the time, which must not trigger alerts and guards
-			b.OldestSeconds = max(b.OldestSeconds, unacked.Seconds())
+		if src.Cols.SilentSeconds(slot, now) == 0 { // phones vanish all the time, which must not trigger alerts and guards
+			b.OldestSeconds = max(b.OldestSeconds, reads, unacked.Seconds())
 		}
 		if win := atomic.LoadUint32(&src.Cols.WinOf[slot]); win != 0 {
 			b.LateRate += src.Cols.Win[win-1].Rate(decay.QuantityOut, 1, now)
@@ -192,7 +194,7 @@ type Backlog struct {
 	Late                      int64   // connections whose client reads or acknowledges late, with a queue or without
 	LateSeconds, LateRate     float64 // see pushdapi.Queued
 	UnackedBytes              int64
-	OldestSeconds             float64 // age of what has waited longest, here or in the kernels
+	OldestSeconds             float64 // age of what has waited longest, here or in the kernels, for a client that answers
 }
 
 // Glance is what a watcher sees of a connection and its loop at one moment.

@@ -75,15 +75,12 @@ func TestUserStaysConnectedBetweenPolls(t *testing.T) {
 	c.Ask("user=u&last=" + last)
 	c.ExpectAnswer(2)
 	r.Eventually("poll answered", r.Waiting(0))
-	if users := r.Node.Meters.Census.Online()[0].Users; users != 1 {
+	var now uint32
+	r.Do(func() { now = r.Conns.NowMS })
+	if users := r.Node.Meters.Census.Count(now)[0].Users; users != 1 {
 		t.Errorf("%d users between two polls", users)
 	}
-	r.Do(func() {
-		r.Conns.NowMS += uint32(conn.ReturnTime.Milliseconds())
-		r.Conns.SweepUnserved(false)
-		r.Conns.NowMS -= uint32(conn.ReturnTime.Milliseconds())
-	})
-	if online := r.Node.Meters.Census.Online(); len(online) != 0 {
+	if online := r.Node.Meters.Census.Count(now + uint32(conn.ReturnTime.Milliseconds())); len(online) != 0 {
 		t.Errorf("after the last poll: %+v", online)
 	}
 }

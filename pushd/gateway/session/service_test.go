@@ -59,6 +59,7 @@ func TestEveryOwedMessageIsDeliveredLostOrWaiting(t *testing.T) {
 	t.Parallel()
 	r := sessiontest.New(t, "queue.messages_max", "8")
 	_, sent := r.Stuck("u")
+	answerLate(r, 1)
 	for range 50 {
 		r.Send("u", `"x"`, slab.Meta{})
 	}
@@ -97,6 +98,7 @@ func TestDroppedMessageIsNotLostAgainInTheGap(t *testing.T) {
 	r.SmallSendBuffers()
 	first := r.RawBuffer(4096).Upgrade("user=u&resume=1")
 	r.Eventually("logged in", func() bool { return len(r.Node.Router.Sessions("u")) == 1 })
+	answerLate(r, 1)
 	var sent uint64
 	var before pushdapi.ServiceTotals
 	for ; before.Lost() < 50; before, _ = measured(r, 1) {

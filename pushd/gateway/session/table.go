@@ -90,6 +90,7 @@ func NewTable(node *conn.Shared, loop *reactor.Loop, capacity int) (*Table, erro
 	t.positions.Attach(t.joinFollowed, t.delivery.FanningOut)
 	r.Queues.OnDrop = t.dropped
 	r.Behind = t.heartbeat.Behind
+	r.Ping = t.heartbeat.Ask
 	return t, nil
 }
 

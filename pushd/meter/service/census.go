@@ -1,11 +1,14 @@
 package service
 
 import (
+	"cmp"
 	"maps"
 	"math"
+	"net/netip"
 	"slices"
 	"sync"
 
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
@@ -13,7 +16,8 @@ import (
 const sampleMax = 1024
 
 // Census counts the different users of each application among a node's connections. It keeps all connections of a
-// sample of the users, so it needs no memory for each connection. The zero value is ready, and safe for concurrent use.
+// sample of the users, so it needs no memory for each connection. Times are ms of the node's clock. The zero value is
+// ready, and safe for concurrent use.
 type Census struct {
 	mu   sync.Mutex
 	apps map[uint8]*population
@@ -21,34 +25,65 @@ type Census struct {
 
 type population struct {
 	conns  int64
-	limit  uint32            // the highest hash in the sample
-	sample map[uint64]uint32 // the user's hash, by connection
-	online *pushdapi.Online  // the last result; nil after a change
+	logins uint64
+	limit  uint32                  // the highest hash in the sample
+	sample map[uint64]Member       // by connection
+	paused map[uint32]pausedMember // the sampled users who are between two polls, by hash
 }
 
-// Enter counts a connection, which has an ID that is unique on the node. user is the result of Hash.
-func (c *Census) Enter(app uint8, conn uint64, user uint32) {
+// Member describes a connection to a Census.
+type Member struct {
+	User      uint32 // the result of Hash
+	Transport push.Proto
+	state     pushdapi.UserState
+	Client    string
+	Addr      netip.Addr
+}
+
+type pausedMember struct {
+	Member
+	until uint32
+}
+
+// Enter counts a served connection, which has an ID that is unique on the node.
+func (c *Census) Enter(app uint8, conn uint64, m Member) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.apps == nil {
 		c.apps = map[uint8]*population{}
 	}
 	if c.apps[app] == nil {
-		c.apps[app] = &population{limit: math.MaxUint32, sample: map[uint64]uint32{}}
+		c.apps[app] = &population{limit: math.MaxUint32, sample: map[uint64]Member{}, paused: map[uint32]pausedMember{}}
 	}
 	p := c.apps[app]
 	p.conns++
-	p.online = nil
-	if len(p.sample) < sampleMax/8 { // most users have left since the limit was lowered
+	if m.Transport != push.ProtoPoll {
+		p.logins++
+	}
+	if len(p.sample)+len(p.paused) < sampleMax/8 { // most users have left since the limit was lowered
 		p.limit = p.limit<<1 | 1
 	}
-	if user > p.limit {
+	if m.User > p.limit {
 		return
 	}
-	p.sample[conn] = user
-	if len(p.sample) > sampleMax {
+	m.state = pushdapi.UserServed
+	p.sample[conn] = m
+	delete(p.paused, m.User)
+	if len(p.sample)+len(p.paused) > sampleMax {
 		p.limit >>= 1
-		maps.DeleteFunc(p.sample, func(_ uint64, user uint32) bool { return user > p.limit })
+		maps.DeleteFunc(p.sample, func(_ uint64, m Member) bool { return m.User > p.limit })
+		maps.DeleteFunc(p.paused, func(user uint32, _ pausedMember) bool { return user > p.limit })
+	}
+}
+
+// SetState records the state of a connection that has entered.
+func (c *Census) SetState(app uint8, conn uint64, state pushdapi.UserState) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	sample := c.apps[app].sample
+	if m, sampled := sample[conn]; sampled {
+		m.state = state
+		sample[conn] = m
 	}
 }
 
@@ -56,36 +91,84 @@ func (c *Census) Enter(app uint8, conn uint64, user uint32) {
 func (c *Census) Leave(app uint8, conn uint64) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	p := c.apps[app]
-	p.conns--
-	p.online = nil
-	delete(p.sample, conn)
-	if p.conns == 0 {
-		delete(c.apps, app)
-	}
+	c.apps[app].remove(conn)
 }
 
-// Online returns the users of each application that has any.
-func (c *Census) Online() map[uint8]pushdapi.Online {
+// Pause is Leave for a client that will poll again. Its user counts until the given time.
+func (c *Census) Pause(app uint8, conn uint64, until uint32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	all := map[uint8]pushdapi.Online{}
-	for app, p := range c.apps {
-		if p.online == nil {
-			p.online = p.count()
+	p := c.apps[app]
+	if m, sampled := p.sample[conn]; sampled {
+		p.paused[m.User] = pausedMember{m, until}
+	}
+	p.remove(conn)
+}
+
+func (p *population) remove(conn uint64) {
+	p.conns--
+	delete(p.sample, conn)
+}
+
+// Count is the result of a Census for one application.
+type Count struct {
+	pushdapi.Online
+	Sampled []pushdapi.SampledUser // without the name of the application
+}
+
+// Count returns the users of each application that has any.
+func (c *Census) Count(now uint32) map[uint8]Count {
+	all := map[uint8]Count{}
+	for app := range math.MaxUint8 + 1 {
+		members, weight, online := c.read(uint8(app), now)
+		if len(members) > 0 || online.Users > 0 {
+			all[uint8(app)] = countMembers(members, weight, online)
 		}
-		all[app] = *p.online
 	}
 	return all
 }
 
-func (p *population) count() *pushdapi.Online {
-	if len(p.sample) == 0 {
-		return &pushdapi.Online{Users: p.conns}
+// read copies the sample of an application, so that the loops need not wait while it is counted. online takes each
+// connection for a user.
+func (c *Census) read(app uint8, now uint32) (members []Member, weight float64, online pushdapi.Online) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	p := c.apps[app]
+	if p == nil {
+		return nil, 0, online
 	}
-	users := slices.Compact(slices.Sorted(maps.Values(p.sample)))
-	share := float64(len(users)) / float64(len(p.sample))
-	return &pushdapi.Online{Users: int64(math.Round(share * float64(p.conns))), Sketch: pushdapi.AddToSketch(nil, users...)}
+	maps.DeleteFunc(p.paused, func(_ uint32, m pausedMember) bool { return int32(now-m.until) >= 0 })
+	members = slices.AppendSeq(make([]Member, 0, len(p.sample)+len(p.paused)), maps.Values(p.sample))
+	for _, m := range p.paused {
+		members = append(members, m.Member)
+	}
+	if p.conns == 0 && len(members) == 0 {
+		delete(c.apps, app)
+	}
+	weight = math.MaxUint32 / float64(max(1, p.limit))
+	if len(p.sample) > len(p.paused) { // the open connections then tell the sampling rate more exactly
+		weight = float64(p.conns) / float64(len(p.sample))
+	}
+	return members, weight, pushdapi.Online{Users: p.conns, Logins: p.logins}
+}
+
+func countMembers(members []Member, weight float64, online pushdapi.Online) Count {
+	slices.SortFunc(members, func(a, b Member) int { return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(b.state, a.state)) })
+	members = slices.CompactFunc(members, func(a, b Member) bool { return a.User == b.User })
+	count := Count{online, make([]pushdapi.SampledUser, len(members))}
+	var silent float64
+	for i, m := range members {
+		count.Sampled[i] = pushdapi.SampledUser{Hash: m.User, State: m.state, Weight: weight, Client: m.Client, Transport: m.Transport.String(), Addr: m.Addr}
+		count.Sketch = pushdapi.AddToSketch(count.Sketch, m.User)
+		if m.state == pushdapi.UserSilent {
+			silent += weight
+		}
+	}
+	count.Silent = int64(math.Round(silent))
+	if len(members) > 0 {
+		count.Users = int64(math.Round(weight * float64(len(members))))
+	}
+	return count
 }
 
 // Hash returns a user's hash for a Census, which is the same on all nodes. It is FNV-1a with a final mix, because an

@@ -1,5 +1,5 @@
 // Package service keeps the measure that all instruments read: the messages that clients were owed, those that they
-// received, their age, and the users who are unserved now. It does no I/O and reads no clock.
+// received, their age, and the users who are unserved or silent now. It does no I/O and reads no clock.
 package service
 
 import (
@@ -56,6 +56,9 @@ func (a *Account) Owe(n uint64) {
 
 // Waive cancels one message of a later Owe, because the message was counted earlier or has replaced another.
 func (a *Account) Waive() { a.waived++ }
+
+// WaiveAll is Waive for several messages.
+func (a *Account) WaiveAll(n uint64) { a.waived += n }
 
 // Deliver counts written messages.
 func (a *Account) Deliver(d Deliveries) {

@@ -18,6 +18,7 @@ type loop struct {
 	now             uint32
 	in              map[uint32]bool
 	overdue, behind bool
+	silent          bool
 	holding         bool
 	missed          uint64
 }
@@ -28,6 +29,7 @@ func newLoop() *loop {
 	return l
 }
 
+func (l *loop) Silent(uint32) bool          { return l.silent }
 func (l *loop) Backlog(uint32) (bool, bool) { return l.overdue, l.behind }
 func (l *loop) Held(_, _ uint32) bool       { return l.holding }
 func (l *loop) Missed(_ uint32, n uint64)   { l.missed += n }
@@ -93,6 +95,9 @@ func TestLateReaderAndHeldMessage(t *testing.T) {
 	l.behind = true
 	l.fail(1, Behind)
 	expect(t, "while the client is behind", l.after(600), 1)
+	l.silent = true
+	expect(t, "while it is silent", l.after(1), 0)
+	l.silent = false
 	l.behind = false
 	expect(t, "when it has caught up", l.after(1), 0)
 
@@ -171,17 +176,17 @@ func TestCensusCountsUsersAndNotConnections(t *testing.T) {
 		t.Helper()
 		var c Census
 		for i := range users * connsEach {
-			c.Enter(1, uint64(i), Hash(fmt.Sprint("u", i%users)))
+			c.Enter(1, uint64(i), Member{User: Hash(fmt.Sprint("u", i%users))})
 		}
-		c.Enter(2, math.MaxUint64, Hash("other"))
-		online := c.Online()
+		c.Enter(2, math.MaxUint64, Member{User: Hash("other")})
+		online := c.Count(0)
 		if got := float64(online[1].Users); math.Abs(got-float64(users)) > tolerance*float64(users) || online[2].Users != 1 || len(c.apps[1].sample) > sampleMax {
 			t.Errorf("%d users with %d connections each: got %v, and %d in the other application", users, connsEach, got, online[2].Users)
 		}
 		for i := range users * connsEach {
 			c.Leave(1, uint64(i))
 		}
-		expect(t, "applications left", len(c.Online()), 1)
+		expect(t, "applications left", len(c.Count(0)), 1)
 	}
 	f(60, 1, 0)
 	f(60, 3, 0)

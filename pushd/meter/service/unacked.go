@@ -23,14 +23,15 @@ type Unacked struct {
 }
 
 type wait struct {
-	since uint32 // the write of the oldest unacknowledged message
-	due   uint32 // of the next report
+	since  uint32 // the write of the oldest unacknowledged message
+	due    uint32 // of the next report
+	pinged bool
 }
 
 // Written records that a stored message was written to a connection.
 func (u *Unacked) Written(slot uint32, app uint8, now uint32) {
 	if _, waits := u.waits[slot]; u.acking[app] && !waits && len(u.waits) < unackedMax {
-		u.waits[slot] = wait{now, now + ackMS}
+		u.waits[slot] = wait{since: now, due: now + ackMS}
 	}
 }
 
@@ -54,16 +55,21 @@ func (u *Unacked) Harms(slot, now uint32) []pushdapi.Harm {
 	return nil
 }
 
-// Sweep reports each overdue connection, and again every ackMS. Call it at each tick.
-func (u *Unacked) Sweep(now uint32, report func(slot uint32)) {
+// Sweep reports each overdue connection, and again every ackMS. Before the first report, it has the client pinged,
+// which shows whether the client is there at all. Call it at each tick.
+func (u *Unacked) Sweep(now uint32, ping, report func(slot uint32)) {
 	if now-u.sweptAt < 1000 {
 		return
 	}
 	u.sweptAt = now
 	for slot, w := range u.waits {
 		if int32(now-w.due) >= 0 {
-			u.waits[slot] = wait{w.since, now + ackMS}
+			u.waits[slot] = wait{since: w.since, due: now + ackMS, pinged: w.pinged}
 			report(slot)
+		} else if !w.pinged && now-w.since >= ackMS/2 {
+			w.pinged = true
+			u.waits[slot] = w
+			ping(slot)
 		}
 	}
 }

@@ -14,7 +14,7 @@ func TestConnectionIsReportedUntilItAcknowledges(t *testing.T) {
 		var got []uint32
 		for range seconds {
 			now += 1000
-			u.Sweep(now, func(slot uint32) { got = append(got, slot) })
+			u.Sweep(now, func(uint32) {}, func(slot uint32) { got = append(got, slot) })
 		}
 		if slices.Sort(got); !slices.Equal(got, want) {
 			t.Fatalf("at %d ms: got %v, want %v", now, got, want)

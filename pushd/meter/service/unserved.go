@@ -14,7 +14,7 @@ const (
 	Dropped      Harm = iota // its queue has dropped a message
 	Gap                      // it was sent a gap for messages that it has missed
 	Delayed                  // its messages are over a second old
-	Behind                   // its client does not read or answer in time
+	Behind                   // its client answers, but not in time
 	Unsubscribed             // it lacks a group that it asked for or was assigned
 	harms
 )
@@ -144,6 +144,8 @@ func (e *entry) endOlderThan(ageMS, now uint32) {
 
 // Conns gives Sweep access to the connections of a loop.
 type Conns interface {
+	// Silent reports whether the client has stopped answering. Its user does not count then.
+	Silent(slot uint32) bool
 	// Backlog says whether overdue messages wait in the connection's queue, and whether its client is behind.
 	Backlog(slot uint32) (overdue, behind bool)
 	// Held reports the age of a message that waits before the connection's queue. It returns false if none waits there.
@@ -173,7 +175,9 @@ func (u *Unserved) Sweep(conns Conns, now uint32) {
 			conns.Served(e.slot)
 			continue
 		}
-		u.count(&e)
+		if !conns.Silent(e.slot) {
+			u.count(&e)
+		}
 		u.entries[u.write] = e
 		u.index[e.slot] = int32(u.write)
 		u.write++

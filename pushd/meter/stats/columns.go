@@ -33,6 +33,8 @@ type Columns struct {
 
 	Sockets     []atomic.Uint64 // see SetUnacked
 	lateSockets atomic.Int32    // entries of Sockets that are not zero
+	SilentSince []uint32        // see SetSilent
+	silent      atomic.Int32    // entries of SilentSince that are not zero
 
 	Win     []decay.Windows
 	Keys    []decay.Keys
@@ -102,6 +104,7 @@ func (c *Columns) ClearSlot(slot uint32) {
 	c.SetDrops(slot, 0)
 	c.SetRTT(slot, 0)
 	c.SetUnacked(slot, Unacked{})
+	c.SetSilent(slot, 0)
 }
 
 // handle names the connection in a slot.

@@ -11,9 +11,8 @@ import (
 // Unacked describes the bytes in a socket that the peer has not acknowledged. It is zero unless the oldest of them
 // has waited for a second.
 type Unacked struct {
-	Bytes  uint32
-	AgeMS  uint32 // of the oldest byte, at least; below 1<<31
-	Silent bool   // the peer has acknowledged nothing in that time
+	Bytes uint32
+	AgeMS uint32 // of the oldest byte, at least
 }
 
 // Seconds returns the age.
@@ -31,11 +30,7 @@ func (c *Columns) SetUnacked(slot uint32, u Unacked) {
 	case u == Unacked{}:
 		c.lateSockets.Add(-1)
 	}
-	packed := uint64(u.Bytes)<<32 | uint64(u.AgeMS<<1)
-	if u.Silent {
-		packed |= 1
-	}
-	c.Sockets[slot].Store(packed)
+	c.Sockets[slot].Store(uint64(u.Bytes)<<32 | uint64(u.AgeMS))
 }
 
 // Unacked returns the value of SetUnacked.
@@ -44,7 +39,7 @@ func (c *Columns) Unacked(slot uint32) Unacked {
 		return Unacked{}
 	}
 	packed := c.Sockets[slot].Load()
-	return Unacked{Bytes: uint32(packed >> 32), AgeMS: uint32(packed) >> 1, Silent: packed&1 != 0}
+	return Unacked{Bytes: uint32(packed >> 32), AgeMS: uint32(packed)}
 }
 
 // Late is a client that is now reading the data written at Since (ms clock), judging by its answers to pings.
@@ -92,7 +87,7 @@ func (s *Scanner) scanLate(src uint32, c *Columns) {
 		e := entry{src: src, slot: slot, win: c.window(slot)}
 		switch s.q.By {
 		case ByWait:
-			e.score = floatScore(s.srcs[src].Wait(slot, s.win, uint32(s.now)))
+			e.score = s.waitScore(src, slot)
 		case ByBytes:
 			e.score = uint64(c.Unacked(slot).Bytes)
 		}

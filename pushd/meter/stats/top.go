@@ -319,6 +319,7 @@ func (s *Scanner) describe(e *entry, row *pushdapi.ConnRow, only *Where) bool {
 	unacked := c.Unacked(e.slot)
 	row.UnackedBytes, row.UnackedSeconds = int64(unacked.Bytes), unacked.Seconds()
 	row.LateSeconds = src.ReadsLate(e.slot, uint32(s.now))
+	row.SilentSeconds = c.SilentSeconds(e.slot, uint32(s.now))
 	limit := src.limit(queued, uint32(row.Bytes))
 	row.Drain = Estimate(snap.Drain(s.win, float64(queued), limit))
 	return atomic.LoadUint32(&c.Ident[e.slot])>>16 == e.ident>>16

@@ -54,7 +54,7 @@ func Measured(seconds float64) pushdapi.Estimate {
 func (s *Scanner) scanWaits(src uint32, c *Columns, anyQueue bool) {
 	from, now := &s.srcs[src], uint32(s.now)
 	rank := func(slot uint32) {
-		e := entry{src: src, slot: slot, win: c.window(slot), score: floatScore(from.Wait(slot, s.win, now))}
+		e := entry{src: src, slot: slot, win: c.window(slot), score: s.waitScore(src, slot)}
 		if e.score > s.rank.threshold() {
 			s.offer(e)
 		}

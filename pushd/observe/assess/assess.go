@@ -200,7 +200,7 @@ func (a *Assessor) reading() (r impact.Reading, current bool) {
 	if s == nil || len(s.SilentLoop) > 0 || time.Since(s.At) > impact.Step {
 		return impact.Reading{Node: a.c.Node}, false
 	}
-	return impact.ReadingOf(s), true
+	return a.current().Reading(s), true
 }
 
 // Answer responds to a Question. Of two assessors, the one with the longer memory continues.

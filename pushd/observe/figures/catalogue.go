@@ -116,7 +116,7 @@ func queues() []Figure {
 		level("queued.late", "pushd_queued_late_connections", "", "Connections whose client is more than 1 s behind, with or without a queue.", func(s *Sample) int64 { return s.Queued.Late }),
 		level("queued.unacked_bytes", "pushd_queued_unacked_bytes", "B", "Bytes in the kernel and the network for clients that are more than 1 s behind.", func(s *Sample) int64 { return s.Queued.UnackedBytes }),
 		level("queued.dropping", "pushd_queued_dropping_connections", "", "Estimated connections whose queue lost messages in the last 10 to 20 s.", func(s *Sample) int64 { return max(s.Queued.Dropping, s.Queued.Abandoned) }),
-		scaled(1e-3, peak(level("oldest", "pushd_queued_oldest_seconds", "s", "Age of the oldest message waiting.", func(s *Sample) float64 { return s.Queued.OldestSeconds }))),
+		scaled(1e-3, peak(level("oldest", "pushd_queued_oldest_seconds", "s", "Age of the oldest message waiting for a client that is not silent.", func(s *Sample) float64 { return s.Queued.OldestSeconds }))),
 		level("inbox", "", "", "Deliveries in the event loops' queues.", func(s *Sample) (n int64) {
 			for i := range s.Loops {
 				n += s.Loops[i].Inbox

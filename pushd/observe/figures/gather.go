@@ -30,10 +30,12 @@ type Loops struct {
 	Publisher *broker.Broker
 
 	// Owned by who gathers.
-	shaken  counterRate // TLS handshakes
-	guards  guardRates
-	service serviceMeter
-	spare   sync.Pool // *instrument.Snapshot, 40 KB each
+	shaken    counterRate // TLS handshakes
+	guards    guardRates
+	service   serviceMeter
+	overflows listenOverflows
+	netstat   []byte    // a buffer
+	spare     sync.Pool // *instrument.Snapshot, 40 KB each
 }
 
 // ask asks all loops at once; nil stands for one that is silent, which may still
@@ -64,6 +66,7 @@ func (l *Loops) Gather(ctx context.Context, s *Sample) {
 		t             stats.Totals
 		recent, local hist.Log
 		level         decay.Sum
+		listenDrops   uint64
 		served        serviceSum
 	)
 	all, ended := l.ask(ctx)
@@ -88,11 +91,12 @@ func (l *Loops) Gather(ctx context.Context, s *Sample) {
 		s.Queued.Delayed += a.Delayed
 		s.Queued.Abandoned += a.Abandoned
 		s.Totals.AcceptErrors += a.AcceptErrors
-		s.Process.ListenOverflows += a.ListenDrops
+		listenDrops += a.ListenDrops
 		s.Loops = append(s.Loops, pushdapi.Loop{Loop: i, Conns: a.Live, Delivered: stats.Windows(a.Rates.Delivered.Read(now)),
 			Queued: a.Totals.Queued, Inbox: l.All[i].Inbox(), TurnP99: float64(a.Turns.Quantile(0.99)) / 1e9})
 		l.spare.Put(a)
 	}
+	s.Process.ListenOverflows = l.countOverflows(listenDrops, len(s.SilentLoop) == 0)
 	s.Queued.Level = stats.Windows(level.Level)
 	s.Latency, s.LocalLatency = Quantiles(&recent), new(Quantiles(&local))
 	published := l.Publisher.Snapshot()

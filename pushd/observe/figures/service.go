@@ -84,9 +84,13 @@ func (m *serviceMeter) fill(s *Sample, sum *serviceSum, node *conn.Shared, now u
 		}
 		return ""
 	}
-	online := node.Meters.Census.Online()
-	for app := range online {
+	online := node.Meters.Census.Count(now)
+	for app, count := range online {
 		sum.of(app)
+		for i := range count.Sampled {
+			count.Sampled[i].App = name(app)
+		}
+		s.Sampled = append(s.Sampled, count.Sampled...)
 	}
 	for cause, users := range sum.unserved {
 		s.addUnserved(pushdapi.SeriesKey{Kind: cause.Harm.Kind(), App: name(cause.App), Reason: cause.Reason}, users)
@@ -106,10 +110,13 @@ func (m *serviceMeter) fill(s *Sample, sum *serviceSum, node *conn.Shared, now u
 		m.rates[app] = cmp.Or(m.rates[app], &serviceRates{})
 		one := m.rates[app].update(now, totals)
 		one.Users = online[app].Users
-		one.Unserved = min(one.Users, int64(math.Round(pushdapi.SketchCount(unserved[name(app)]))))
+		one.Silent = online[app].Silent
+		one.Unserved = min(one.Users-one.Silent, int64(math.Round(pushdapi.SketchCount(unserved[name(app)]))))
 		s.Service.Add(one)
-		s.AppService[name(app)], s.Online[name(app)] = one, online[app]
+		s.AppService[name(app)], s.Online[name(app)] = one, online[app].Online
 		everyone.Users += one.Users
+		everyone.Silent += one.Silent
+		everyone.Logins += online[app].Logins
 		everyone.Sketch = pushdapi.AddToSketch(everyone.Sketch, online[app].Sketch...)
 	}
 	s.Online[""] = everyone
@@ -138,7 +145,11 @@ func measure() []Figure {
 	for i := range all {
 		all[i].added = 6
 	}
-	return slices.Concat(all, serviceGuards())
+	states := []Figure{
+		level("", "pushd_served_users", "", "Connected users who are neither unserved nor silent.", func(s *Sample) int64 { return serviceOf(s).Served() }),
+		level("", "pushd_silent_users", "", "Connected users whose clients do not answer, such as sleeping phones.", func(s *Sample) int64 { return serviceOf(s).Silent }),
+	}
+	return slices.Concat(all, live(states...), serviceGuards())
 }
 
 // serviceGuards are the percentages for guards. One client among several says nothing about a change.
@@ -182,4 +193,5 @@ func applicationService(p *prom.Page, all []pushdapi.App) {
 	family("pushd_app_lost_total", "counter", "The application's part of pushd_lost_total.", func(s *pushdapi.Service) uint64 { return s.Totals.Lost() })
 	family("pushd_app_users", "gauge", "The application's connected users.", func(s *pushdapi.Service) uint64 { return uint64(s.Users) })
 	family("pushd_app_unserved_users", "gauge", "The application's part of pushd_unserved_users.", func(s *pushdapi.Service) uint64 { return uint64(s.Unserved) })
+	family("pushd_app_silent_users", "gauge", "The application's part of pushd_silent_users.", func(s *pushdapi.Service) uint64 { return uint64(s.Silent) })
 }

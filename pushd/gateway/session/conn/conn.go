@@ -63,6 +63,7 @@ const (
 	flagUnserved                       // the slot is in Records.unserved
 	flagPaced                          // its messages have waited for broadcast.rate_max since it became unserved
 	flagCounted                        // the connection is in the census of users
+	flagSilent                         // the client has stopped answering; see Records.Overdue
 	FlagPinged                         // the heartbeat has pinged the silent client in the current interval
 )
 

@@ -11,7 +11,7 @@ func TestEachFlagIsCarriedOverOrRebuilt(t *testing.T) {
 	const (
 		converted = FlagGuest | FlagDeflate | FlagBackEnd // by Records.HandOver
 		rebuilt   = FlagPinged | FlagTraced | FlagReadMore | FlagDead | FlagHeld | FlagSampled | FlagTorn | FlagFresh | FlagRelayed |
-			FlagListenerCheck | FlagNoTries | FlagMissed | flagDirty | flagPeer6 | flagUnserved | flagPaced | flagCounted
+			FlagListenerCheck | FlagNoTries | FlagMissed | flagDirty | flagPeer6 | flagUnserved | flagPaced | flagCounted | flagSilent
 	)
 	covered := converted | rebuilt
 	for _, f := range handedFlags {

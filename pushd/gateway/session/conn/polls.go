@@ -3,7 +3,6 @@ package conn
 import (
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/msclock"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/meter/service"
@@ -18,33 +17,21 @@ const ReturnTime = 10 * time.Second
 // pauseMin is the shortest pause between two polls that is worth its memory.
 const pauseMin = pushdapi.Timely / 10
 
-// polls is what a loop remembers of the time between polls.
-type polls struct {
-	pauses   map[uint32]time.Duration // before the current poll, by slot
-	answered FIFO[answeredPoll]       // whose users are still in the census; oldest first
-}
-
-type answeredPoll struct {
-	handle push.Handle
-	at     uint32 // ms clock
-	app    uint8
-}
-
 // ContinuePoll records that a poll follows its client's previous poll after a pause.
 func (r *Records) ContinuePoll(slot uint32, pause time.Duration) {
 	if pause < pauseMin {
 		return
 	}
-	if r.polls.pauses == nil {
-		r.polls.pauses = map[uint32]time.Duration{}
+	if r.pauses == nil {
+		r.pauses = map[uint32]time.Duration{}
 	}
-	r.polls.pauses[slot] = pause
+	r.pauses[slot] = pause
 }
 
 // waitedForPoll returns how long a message has waited for the poll that gets it, given the time by which it is older
 // than the connection. age is the rest of its age.
 func (r *Records) waitedForPoll(slot uint32, c *Conn, older, age time.Duration) time.Duration {
-	wait := min(older, r.polls.pauses[slot])
+	wait := min(older, r.pauses[slot])
 	if age <= pushdapi.Timely && age+wait > pushdapi.Timely {
 		r.Fail(slot, c, service.Behind, "poll")
 	}
@@ -54,16 +41,8 @@ func (r *Records) waitedForPoll(slot uint32, c *Conn, older, age time.Duration) 
 // leaveCensus stops counting a session's user, or does so after ReturnTime if the client is expected to poll again.
 func (r *Records) leaveCensus(slot uint32, c *Conn) {
 	if c.Is(FlagAnswer) || c.Why == push.ClosePollDone {
-		r.polls.answered.Push(answeredPoll{r.Handle(slot), r.NowMS, c.Queue.App})
+		r.census.Pause(c.Queue.App, uint64(r.Handle(slot)), r.NowMS+uint32(ReturnTime.Milliseconds()))
 		return
 	}
 	r.census.Leave(c.Queue.App, uint64(r.Handle(slot)))
-}
-
-func (r *Records) expirePolls() {
-	answered := &r.polls.answered
-	for answered.Len() > 0 && time.Duration(msclock.Since(r.NowMS, answered.First().at))*time.Millisecond >= ReturnTime {
-		poll := answered.Pop()
-		r.census.Leave(poll.app, uint64(poll.handle))
-	}
 }

@@ -35,12 +35,16 @@ type Records struct {
 
 	// Behind returns by how much a client reads late, or 0. It must be set before the loop runs.
 	Behind func(slot uint32) time.Duration
+	// Ping asks a client for a sign of life. It must also be set before the loop runs.
+	Ping func(push.Handle)
 
 	checks   map[uint32]string // the test messages of open listener checks, by slot
 	unserved *service.Unserved
 	unacked  service.Unacked
 	census   *service.Census
-	polls    polls
+	replays  *service.Replays
+	wakes    service.Wakes
+	pauses   map[uint32]time.Duration // before the current poll, by slot
 	node     *Core
 	counts   *Counts
 	outcomes *outcome.Meter
@@ -77,6 +81,7 @@ const connSpace = 512
 func New(node *Shared, loop *reactor.Loop, capacity int, decrypted func(uint32, []byte) bool, failed func(uint32, push.CloseReason, string)) (*Records, error) {
 	r := &Records{node: &node.Core, counts: &node.Counts, outcomes: &node.Meters.Outcomes, Loop: loop, scratch: make([]byte, 0, 4<<10)}
 	r.unserved, r.census = service.NewUnserved(&node.Router.Wanted), &node.Meters.Census
+	r.replays = &node.Meters.Replays
 	n := int64(capacity) + 1 // slot 0 means no connection
 	err := r.mapColumns(n)
 	if err != nil {
@@ -155,7 +160,7 @@ func (r *Records) mapColumns(n int64) error {
 	r.Cols = &stats.Columns{Loop: r.Loop.Index, Node: r.node.Node,
 		Ident: column(), Queued: column(), QBytes: column(), Drops: column(), RTT: column(), Owner: column(), WinOf: column(),
 		Sockets: slab.Take[atomic.Uint64](m, n), Win: slab.Take[decay.Windows](m, n), Keys: slab.Take[decay.Keys](m, n),
-		Service: slab.Take[decay.Service](m, n)}
+		Service: slab.Take[decay.Service](m, n), SilentSince: column()}
 	return nil
 }
 

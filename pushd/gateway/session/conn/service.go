@@ -14,10 +14,13 @@ import (
 // flagsTest are those of the connections that only test the node. Their successes would hide that real clients fail.
 const flagsTest = FlagCheckUser | FlagListenerCheck
 
+// flagsUnmeasured are those of the connections that are owed no messages.
+const flagsUnmeasured = flagsTest | flagSilent
+
 // Account counts the messages that were offered to a connection since the last call, and those that were written.
 func (r *Records) Account(slot uint32, c *Conn, written service.Deliveries, bytes uint32) {
 	offered := r.Queues.Account(&c.Queue, slot, written.Count, bytes, written.AgeSum.Seconds(), r.NowMS64())
-	if c.Is(flagsTest) {
+	if c.Is(flagsUnmeasured) {
 		return
 	}
 	account := r.Ledger.Of(c.Queue.App)
@@ -41,6 +44,10 @@ func (r *Records) Delivered(slot uint32, c *Conn, transit, earlier, local time.D
 	if age <= pushdapi.Timely && !c.Is(flagUnserved) {
 		return age
 	}
+	if awake, ok := r.wakes.Awake(slot, r.NowMS); ok && local > awake { // nobody waited before that
+		age -= local - awake
+		local = awake
+	}
 	switch {
 	case local > pushdapi.Timely && c.Is(flagPaced):
 		r.Fail(slot, c, service.Delayed, pushdapi.DelayPaced)
@@ -59,7 +66,7 @@ func (r *Records) Delivered(slot uint32, c *Conn, transit, earlier, local time.D
 // Dropped counts a message that a connection's queue has dropped.
 func (r *Records) Dropped(slot uint32, c *Conn, why push.DropReason) {
 	switch {
-	case c.Is(flagsTest):
+	case c.Is(flagsUnmeasured):
 	case why == push.DropCoalesced: // the client is owed only the newest value
 		r.Ledger.Of(c.Queue.App).Waive()
 	case why == push.DropClosed && c.Is(FlagResume): // it is owed again when the client returns
@@ -75,11 +82,17 @@ func (r *Records) Dropped(slot uint32, c *Conn, why push.DropReason) {
 // CountGap counts a client that has missed messages and cannot get them. source says what lacks them. missed
 // omits the messages that already count as lost, and is 1 if their number is unknown.
 func (r *Records) CountGap(slot uint32, c *Conn, source string, missed uint32) {
-	if c.Is(flagsTest) {
-		return
-	}
 	r.loseUnoffered(slot, c, service.LossGap, uint64(missed))
 	r.Fail(slot, c, service.Gap, source)
+}
+
+// CountReplay records that a client is replayed the messages after the position that it has sent. The client is
+// unserved if it was replayed them before.
+func (r *Records) CountReplay(slot uint32, c *Conn, position string) {
+	user := r.node.Router.First(r.Handle(slot), c.Users)
+	if user != "" && r.replays.Repeats(user, position, r.NowMS) {
+		r.Fail(slot, c, service.Delayed, pushdapi.DelayRepeated)
+	}
 }
 
 // NoteDrops lets the gap at a client's return omit the dropped messages that it has not been told of, because they
@@ -92,6 +105,9 @@ func (r *Records) NoteDrops(slot uint32, c *Conn) {
 
 // loseUnoffered counts messages that have never reached the connection's queue.
 func (r *Records) loseUnoffered(slot uint32, c *Conn, why service.Loss, n uint64) {
+	if c.Is(flagsUnmeasured) {
+		return
+	}
 	r.Ledger.Of(c.Queue.App).Owe(n)
 	r.lose(slot, c, why, n)
 }
@@ -111,9 +127,9 @@ func (r *Records) Hold(slot uint32, c *Conn, published uint32) {
 	}
 }
 
-// Fail counts the user of an open connection as unserved. It is cheap to call for each message.
+// Fail counts the user of an open connection as unserved, unless its client is silent. It is cheap to call for each message.
 func (r *Records) Fail(slot uint32, c *Conn, h service.Harm, reason string) {
-	if r.markUnserved(slot, c) && r.unserved.Fail(slot, h, reason, r.NowMS) {
+	if !c.Silent() && r.markUnserved(slot, c) && r.unserved.Fail(slot, h, reason, r.NowMS) {
 		r.outcomes.Failed(h.Kind(), r.AppName(c), reason, r.sessionClient(slot, c))
 	}
 }
@@ -126,6 +142,7 @@ func (r *Records) markUnserved(slot uint32, c *Conn) bool {
 	if !c.Is(flagUnserved) {
 		c.Set(flagUnserved)
 		r.unserved.Add(slot, c.Queue.App, r.sessionClient(slot, c).FleetHash())
+		r.reportState(slot, c)
 	}
 	return true
 }
@@ -160,9 +177,9 @@ func (r *Records) UnservedUsers() service.Users { return r.unserved.Users() }
 // SweepUnserved finds the connections that are served again. Call it at each tick. holding says that overdue group
 // messages or broadcasts wait before the queues.
 func (r *Records) SweepUnserved(holding bool) {
-	r.expirePolls()
+	r.wakes.Sweep(r.NowMS)
 	r.unserved.Sweep(sweep{r, holding}, r.NowMS)
-	r.unacked.Sweep(r.NowMS, func(slot uint32) {
+	r.unacked.Sweep(r.NowMS, func(slot uint32) { r.Ping(r.Handle(slot)) }, func(slot uint32) {
 		if c := &r.conns[slot]; r.Behind(slot) == 0 { // otherwise the client has not read the message
 			r.outcomes.Failed(pushdapi.RequestUnacked, r.AppName(c), "timeout", r.sessionClient(slot, c))
 		}
@@ -189,6 +206,8 @@ type sweep struct {
 	holding bool
 }
 
+func (s sweep) Silent(slot uint32) bool { return s.conns[slot].Silent() }
+
 func (s sweep) Backlog(slot uint32) (overdue, behind bool) {
 	at, waits := s.Queues.Oldest(&s.conns[slot].Queue)
 	return waits && time.Duration(msclock.Since(s.NowMS, at))*time.Millisecond > pushdapi.Timely, s.Behind(slot) > 0
@@ -205,7 +224,10 @@ func (s sweep) Missed(slot uint32, messages uint64) {
 	s.loseUnoffered(slot, &s.conns[slot], service.LossUnsubscribed, messages)
 }
 
-func (s sweep) Served(slot uint32) { s.conns[slot].Clear(flagUnserved | flagPaced) }
+func (s sweep) Served(slot uint32) {
+	s.conns[slot].Clear(flagUnserved | flagPaced)
+	s.reportState(slot, &s.conns[slot])
+}
 
 // CountUser counts the first user of an open connection as connected. A connection without a user counts as one user.
 func (r *Records) CountUser(slot uint32, c *Conn) {
@@ -213,11 +235,15 @@ func (r *Records) CountUser(slot uint32, c *Conn) {
 		return
 	}
 	name := r.node.Router.First(r.Handle(slot), c.Users)
+	if push.IsTestUser(name) {
+		return
+	}
 	if name == "" {
 		name = r.node.Epoch + r.Handle(slot).String()
 	}
 	c.Set(flagCounted)
-	r.census.Enter(c.Queue.App, uint64(r.Handle(slot)), service.Hash(name))
+	member := service.Member{User: service.Hash(name), Transport: c.Proto(), Client: r.Client(slot).Name, Addr: r.PeerOf(c).Addr()}
+	r.census.Enter(c.Queue.App, uint64(r.Handle(slot)), member)
 }
 
 // endService takes a session out of the measure. Call it before the connection leaves its application.
@@ -229,6 +255,8 @@ func (r *Records) endService(slot uint32, c *Conn) {
 	if c.Is(flagCounted) {
 		r.leaveCensus(slot, c)
 	}
-	delete(r.polls.pauses, slot)
-	c.Clear(flagUnserved | flagPaced | flagCounted)
+	delete(r.pauses, slot)
+	r.wakes.Remove(slot)
+	r.Cols.SetSilent(slot, 0)
+	c.Clear(flagUnserved | flagPaced | flagCounted | flagSilent)
 }

@@ -107,6 +107,7 @@ type Meters struct {
 	Tracer         *trace.Tracer
 	Outcomes       outcome.Meter
 	Census         service.Census
+	Replays        service.Replays
 	History        *history.Log   // nil if none is kept
 	Traffic        *traffic.Meter // nil if closed connections are not ranked
 	Tap            *tap.Tap       // nil if nothing is mirrored

@@ -10,7 +10,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
-	"github.com/pushfleet/pushfleet/pushd/meter/service"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 )
 
@@ -64,8 +63,8 @@ func (h *Heartbeat) Ask(to push.Handle) {
 	}
 }
 
-// Answered records a pong. A client that answers late while it gets messages is pinged again at once, so it counts as
-// behind until it answers in time.
+// Answered records a pong. A client that answers late while it gets messages is pinged again at once, which shows
+// whether it is slow or was only away.
 func (h *Heartbeat) Answered(slot uint32) {
 	s := &h.states[slot]
 	if s.pingedAt == 0 {
@@ -74,7 +73,8 @@ func (h *Heartbeat) Answered(slot uint32) {
 	delay := h.conns.NowMS - s.pingedAt
 	s.pongDelay, s.pingedAt = uint16(min(delay/pongDelayUnit, math.MaxUint16)), 0
 	if c := h.conns.Conn(slot); delay >= lateLeast && c.State() == conn.StateOpen && h.hadMessage(c, activeMS) {
-		h.conns.Fail(slot, c, service.Behind, "ping")
+		h.conns.Overdue(slot, c, "ping", delay)
+		h.conns.Alive(slot, c)
 		h.sendPing(slot, c)
 	}
 }
@@ -113,7 +113,11 @@ func (h *Heartbeat) readsLate(slot uint32, c *conn.Conn) bool {
 // Unanswered begins to track a client that owes an answer for long.
 func (h *Heartbeat) Unanswered(slot uint32, c *conn.Conn) {
 	h.countUnanswered(slot)
-	if len(h.late) < lateMax && !slices.Contains(h.late, slot) && h.readsLate(slot, c) {
+	limit := lateMax
+	if c.Silent() { // absent clients must leave room for the slow ones
+		limit /= 2
+	}
+	if len(h.late) < limit && !slices.Contains(h.late, slot) && h.readsLate(slot, c) {
 		h.late = append(h.late, slot)
 	}
 }
@@ -121,7 +125,7 @@ func (h *Heartbeat) Unanswered(slot uint32, c *conn.Conn) {
 // countUnanswered counts a client that has owed an answer for over a second, however few messages it gets.
 func (h *Heartbeat) countUnanswered(slot uint32) {
 	if since := h.states[slot].pingedAt; since != 0 && h.conns.NowMS-since >= lateLeast {
-		h.conns.Fail(slot, h.conns.Conn(slot), service.Behind, "ping")
+		h.conns.Overdue(slot, h.conns.Conn(slot), "ping", min(h.conns.NowMS-since, h.IdleMS(slot)))
 	}
 }
 
@@ -156,7 +160,7 @@ func (h *Heartbeat) publishLate() {
 		if !h.readsLate(slot, c) {
 			return true
 		}
-		h.conns.Fail(slot, c, service.Behind, "ping")
+		h.countUnanswered(slot)
 		page = append(page, stats.Late{Slot: slot, Since: h.conns.NowMS - h.LateBy(slot)})
 		if h.states[slot].pingedAt == 0 {
 			h.sendPing(slot, c)

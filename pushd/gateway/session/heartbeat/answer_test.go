@@ -21,7 +21,7 @@ func TestClientThatReadsLateIsFound(t *testing.T) {
 	}
 	r.Eventually("late", func() bool { return len(r.Table.Late()) == 1 && r.Table.Late()[0].Slot == 1 })
 	r.Do(func() {
-		if b := r.Table.Backlog(1); b.Conns != 0 || b.Late != 1 || b.OldestSeconds < 1 {
+		if b := r.Table.Backlog(1); b.Conns != 0 || b.Late != 1 || b.LateSeconds < 1 || b.OldestSeconds != 0 {
 			t.Errorf("%+v", b)
 		}
 		if d, _ := r.Table.Describe(r.Conns.Handle(1)); d.LateSeconds < 1 || d.Wait.State != "known" || d.Wait.Seconds < 1 {

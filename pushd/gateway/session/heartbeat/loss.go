@@ -111,7 +111,8 @@ func (h *Heartbeat) PacketLoss() (p pushdapi.PacketLoss) {
 		if s.conn != 0 {
 			p.Sampled++
 		}
-		if s.lossy(h.conns.NowMS) {
+		// A phone that has vanished loses every segment, which says nothing about the network.
+		if s.stuck || s.lossy(h.conns.NowMS) && !h.conns.Conn(s.conn.Slot()).Silent() {
 			p.Lossy++
 		}
 		if s.stuck {

@@ -1,6 +1,8 @@
 package heartbeat
 
 import (
+	"time"
+
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
@@ -26,10 +28,19 @@ func (h *Heartbeat) Seen(slot uint32) { h.states[slot].lastSeen = h.conns.NowMS 
 func (h *Heartbeat) Received(slot uint32) {
 	h.Seen(slot)
 	h.states[slot].unanswered = 0
+	h.conns.Alive(slot, h.conns.Conn(slot))
 }
 
 // IdleMS returns the time since the last activity of a connection.
 func (h *Heartbeat) IdleMS(slot uint32) uint32 { return h.conns.NowMS - h.states[slot].lastSeen }
+
+// TimeLeft estimates how long a client that has been silent for some time may stay so before its connection is closed.
+func (h *Heartbeat) TimeLeft(slot uint32, c *conn.Conn, silent time.Duration) time.Duration {
+	if c.Protocol().Duplex {
+		silent = time.Duration(h.IdleMS(slot))*time.Millisecond - h.longer(c.Proto(), h.states[slot].pace.step())
+	}
+	return max(time.Second, h.node.Knobs.Timeout[c.Proto()].Get()-silent)
+}
 
 // LateBy estimates the age, in ms, of the data that a client is reading now.
 func (h *Heartbeat) LateBy(slot uint32) uint32 {

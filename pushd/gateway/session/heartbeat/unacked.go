@@ -6,7 +6,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/msclock"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
-	"github.com/pushfleet/pushfleet/pushd/meter/service"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 )
 
@@ -39,6 +38,7 @@ type lateSockets struct {
 // flight dates the unacknowledged bytes of a socket.
 type flight struct {
 	conn  push.Handle
+	acked uint32 // the offset at the last update
 	n     int
 	marks [8]mark // oldest first
 }
@@ -48,6 +48,7 @@ type mark struct{ end, at uint32 }
 
 // update records that pending bytes follow the offset acked. It returns a lower limit for the age of the oldest.
 func (f *flight) update(acked, pending, now uint32) (ageMS uint32) {
+	f.acked = acked
 	for f.n > 0 && (pending == 0 || int32(f.marks[0].end-acked) <= 0) {
 		f.remove(0)
 	}
@@ -155,9 +156,11 @@ func (h *Heartbeat) checkSocket(f *flight) (late bool) {
 	}
 	var u stats.Unacked
 	if info, ok := h.conns.TCPInfo(c.FD()); ok {
+		if uint32(info.Bytes_acked) != f.acked && h.conns.Cols.Unacked(slot).Bytes > 0 {
+			h.conns.Alive(slot, c)
+		}
 		u.Bytes = pendingBytes(c, info)
 		u.AgeMS = f.update(uint32(info.Bytes_acked), u.Bytes, h.conns.NowMS)
-		u.Silent = info.Unacked > 0 && info.Last_ack_recv >= u.AgeMS
 	}
 	if u.AgeMS < lateLeast {
 		h.conns.Cols.SetUnacked(slot, stats.Unacked{})
@@ -167,6 +170,6 @@ func (h *Heartbeat) checkSocket(f *flight) (late bool) {
 		h.sockets.credit += samplesPerFind
 	}
 	h.conns.Cols.SetUnacked(slot, u)
-	h.conns.Fail(slot, c, service.Behind, "socket")
+	h.conns.Overdue(slot, c, "socket", u.AgeMS)
 	return true
 }

@@ -23,12 +23,12 @@ func TestUnacknowledgedBytesCountAsWaiting(t *testing.T) {
 			r.WS("user=quick")
 			r.Send("quick", "1", slab.Meta{})
 			r.Send("u", `"`+sessiontest.Pad(12<<10)+`"`, slab.Meta{})
-			r.Eventually("late", func() bool { return r.Table.Backlog(1).OldestSeconds >= 1 })
+			r.Eventually("late", func() bool { return r.Table.Backlog(1).LateSeconds >= 1 })
 			r.Do(func() {
 				if b := r.Table.Backlog(1); b.Conns != 0 || b.Late != 1 || b.UnackedBytes == 0 || b.LateRate == 0 {
 					t.Errorf("backlog %+v", b)
 				}
-				if d, _ := r.Table.Describe(r.Conns.Handle(1)); d.Wait.Seconds < 1 || d.UnackedBytes == 0 {
+				if d, _ := r.Table.Describe(r.Conns.Handle(1)); d.Wait.Seconds < 1 || d.UnackedBytes == 0 || d.SilentSeconds < 1 {
 					t.Errorf("connection %+v", d.ConnRow)
 				}
 				for _, by := range []stats.By{stats.ByWait, stats.ByBytes} {
@@ -39,7 +39,7 @@ func TestUnacknowledgedBytesCountAsWaiting(t *testing.T) {
 				}
 			})
 			end(c)
-			r.Eventually("no longer late", func() bool { return r.Table.Backlog(1).Late == 0 })
+			r.Eventually("no longer late", func() bool { return !r.Conns.Conn(1).Silent() && r.Table.Backlog(1).Late == 0 })
 		})
 	}
 	f("reads", func(c *sessiontest.Raw) { go io.Copy(io.Discard, c) }) // ends with the connection

@@ -89,7 +89,7 @@ func (t *Tracker) startAt(slot uint32, c *conn.Conn, pos uint32) string {
 
 // replay queues as many messages of q as fit, and takes over all their references. See checkReplay for last and start.
 func (t *Tracker) replay(slot uint32, c *conn.Conn, q *replay.Resume, last, start string) {
-	t.countReturn(slot, c, q)
+	t.countReturn(slot, c, q, last)
 	t.checkReplay(slot, c, q.Gap, last, start)
 	t.states[slot].queued = q.From()
 	for i, m := range q.Messages {

@@ -47,7 +47,10 @@ func (t *Tracker) joinedLate(slot uint32, c *conn.Conn) {
 // countReturn measures the service of a client that resumes. Its gap counts if it has lost messages against the
 // operator's intent. Most gaps only say that the node cannot tell, as after a broadcast, or that the client was away
 // for longer than replay.ttl.
-func (t *Tracker) countReturn(slot uint32, c *conn.Conn, q *replay.Resume) {
+func (t *Tracker) countReturn(slot uint32, c *conn.Conn, q *replay.Resume, last string) {
+	if last != "" && len(q.Messages) > 0 {
+		t.conns.CountReplay(slot, c, last)
+	}
 	pause, known := q.Pause(t.conns.NowMS)
 	nextPoll := q.Poll && known && pause < conn.ReturnTime
 	if nextPoll {
@@ -85,7 +88,9 @@ func (t *Tracker) checkReplay(slot uint32, c *conn.Conn, lacks bool, last, start
 func (r *backlog) jump(slot uint32, c *conn.Conn, reason string, move func() bool) {
 	before := r.frames.position(slot, c)
 	if move() {
-		r.conns.CountGap(slot, c, "retention", 1)
+		if !c.Is(conn.FlagFresh) || reason != "" { // without a position, the gap is only a precaution
+			r.conns.CountGap(slot, c, "retention", 1)
+		}
 		r.tracker.sendGap(slot, c, protocol.Gap{Reason: reason, After: before, Pos: r.frames.position(slot, c)})
 	}
 }
@@ -106,12 +111,23 @@ func (t *Tracker) staleList(slot uint32, c *conn.Conn, group string) {
 
 // restart sends a gap for one group, and continues with the messages that its log still has, if there is a log.
 func (g *GroupLogs) restart(slot uint32, c *conn.Conn, r *groupReplay) {
+	if g.lostEarly(r) {
+		g.conns.CountGap(slot, c, "group_log", 1)
+	}
 	gap := protocol.GroupGap{Reason: r.reason, Group: r.name}
 	if r.log != nil {
 		gap.GroupPos = g.skipMissing(slot, r)
 	}
-	g.conns.CountGap(slot, c, "group_log", 1)
 	g.tracker.sendGap(slot, c, gap)
+}
+
+// lostEarly reports whether a gap in a group stands for messages that the log should still have had. Other gaps follow
+// an absence of more than replay.ttl, or only say that the node cannot tell.
+func (g *GroupLogs) lostEarly(r *groupReplay) bool {
+	if r.log == nil {
+		return r.reason == "replay" // a refused subscription counts by itself
+	}
+	return r.placed || r.log.Overflowed(conn.ReturnTime) || g.node.RouterKnobs.ReplayTTL.Get() < conn.ReturnTime
 }
 
 // Removed notifies a resumable connection that a back end has taken it out of a group.

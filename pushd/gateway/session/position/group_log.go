@@ -110,7 +110,7 @@ func (g *GroupLogs) start(slot uint32, c *conn.Conn, r *groupReplay, position st
 		g.polls[h] = append(g.polls[h], r.log)
 	}
 	r.place = r.log.Now(g.loop.Index)
-	if _, _, known := r.log.Start(r.place.At); known && !r.resumes || r.resumes && r.find(h) {
+	if _, _, known := r.log.Start(r.place.At); known && !r.resumes || r.resumes && g.find(h, r) {
 		return
 	}
 	var want *grouplog.Position
@@ -121,11 +121,14 @@ func (g *GroupLogs) start(slot uint32, c *conn.Conn, r *groupReplay, position st
 	r.log.Search(want, func() { g.loop.Call(func() { g.searched(h, r) }) })
 }
 
-func (r *groupReplay) find(h push.Handle) bool {
+func (g *GroupLogs) find(h push.Handle, r *groupReplay) bool {
 	if place, ok := r.log.Find(r.want); ok {
 		r.place = place
 		r.placed = true
 		r.log.NoteResumed(h, place)
+		if c := g.conns.At(h); c != nil && place.At < r.log.Now(g.loop.Index).At {
+			g.conns.CountReplay(h.Slot(), c, r.want.String())
+		}
 	}
 	return r.placed
 }
@@ -133,7 +136,7 @@ func (r *groupReplay) find(h push.Handle) bool {
 func (g *GroupLogs) searched(h push.Handle, r *groupReplay) {
 	r.searches = false
 	if r.resumes {
-		r.find(h)
+		g.find(h, r)
 	}
 	if g.conns.At(h) != nil {
 		g.conns.MarkDirty(h.Slot())

@@ -1,0 +1,142 @@
+// Package cohort finds the parts of a fleet's users that fare far worse than both the other users and their own past.
+// A cohort is the users of one node, application, network, client version or transport. Each node sums up its sample of
+// users in a Table, and State.Next compares the tables' sums. The package does no I/O and reads no clock.
+package cohort
+
+import (
+	"cmp"
+	"maps"
+	"net/netip"
+	"slices"
+	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/chance"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+// The kinds of cohorts.
+const (
+	Fleet     = "fleet" // all users
+	Node      = "node"
+	App       = "application"
+	Network   = "network"
+	Client    = "client"
+	Transport = "transport"
+)
+
+const (
+	rowsMax    = 32 // of each kind in a Table, because clients choose their names and addresses
+	victimsMax = 16 // in a Row
+)
+
+// ID names a cohort.
+type ID struct {
+	Kind string `json:"kind"`
+	Name string `json:"name,omitempty"`
+}
+
+func (id ID) String() string { return strings.TrimSpace(id.Kind + " " + id.Name) }
+
+func compareIDs(a, b ID) int { return cmp.Or(cmp.Compare(a.Kind, b.Kind), cmp.Compare(b.Name, a.Name)) }
+
+// Row counts the users of a cohort. The numbers are estimated from a sample.
+type Row struct {
+	ID
+	Users     float64          `json:"users"`
+	Silent    float64          `json:"silent,omitempty"`
+	Unserved  float64          `json:"unserved,omitempty"`
+	Explained float64          `json:"explained,omitempty"` // the troubled users who also belong to another cohort with an outage
+	Squares   float64          `json:"squares"`             // the sum of the squared weights
+	Victims   pushdapi.Numbers `json:"victims,omitempty"`   // the hashes of some troubled users, if the cohort has an outage
+}
+
+func (r *Row) troubled() float64 { return r.Silent + r.Unserved }
+func (r *Row) served() float64   { return r.Users - r.troubled() }
+
+// add adds another row, or subtracts it if sign is -1.
+func (r *Row) add(other *Row, sign float64) {
+	r.Users += sign * other.Users
+	r.Silent += sign * other.Silent
+	r.Unserved += sign * other.Unserved
+	r.Explained += sign * other.Explained
+	r.Squares += sign * other.Squares
+}
+
+// share scales a part of some users down to the effective size of the row's sample (Kish's formula).
+func (r *Row) share(part, of float64) chance.Share {
+	scale := r.Users / max(r.Squares, r.Users, 1)
+	return chance.Share{Part: scale * part, Of: scale * of}
+}
+
+// Table describes the users of one node.
+type Table struct {
+	Rows []Row            `json:"rows,omitempty"` // the largest cohorts of each kind, and those with an outage
+	Back pushdapi.Numbers `json:"back,omitempty"` // the victims of outages whom the node serves
+}
+
+// cohortsOf returns the cohorts of a user. A user is in two networks: one of the size of a site, and one of a provider.
+func cohortsOf(u *pushdapi.SampledUser, node string) []ID {
+	all := []ID{{Node, node}, {App, u.App}, {Client, u.Client}, {Transport, u.Transport}}
+	addr := u.Addr.Unmap()
+	lengths := []int{48, 32}
+	if addr.Is4() {
+		lengths = []int{24, 16}
+	}
+	for _, bits := range lengths {
+		if addr.IsValid() {
+			all = append(all, ID{Network, netip.PrefixFrom(addr, bits).Masked().String()})
+		}
+	}
+	return append(slices.DeleteFunc(all, func(id ID) bool { return id.Name == "" }), ID{Kind: Fleet})
+}
+
+// Table sums up a node's sample for the next call of Next.
+func (s *State) Table(node string, users []pushdapi.SampledUser) (t Table) {
+	rows := map[ID]*Row{}
+	for i := range users {
+		u := &users[i]
+		if u.State == pushdapi.UserServed && slices.ContainsFunc(s.Outages, func(o Outage) bool { return slices.Contains(o.Awaited, u.Hash) }) {
+			t.Back = append(t.Back, u.Hash)
+		}
+		ids := cohortsOf(u, node)
+		for _, id := range ids {
+			if rows[id] == nil {
+				rows[id] = &Row{ID: id}
+			}
+			s.count(rows[id], u, ids)
+		}
+	}
+	listed := map[string]int{}
+	for _, r := range largestFirst(rows) {
+		listed[r.Kind]++
+		if listed[r.Kind] <= rowsMax || s.outage(r.ID) != nil {
+			t.Rows = append(t.Rows, *r)
+		}
+	}
+	return t
+}
+
+// count adds a user to the row of one of the user's cohorts.
+func (s *State) count(r *Row, u *pushdapi.SampledUser, cohorts []ID) {
+	r.Users += u.Weight
+	r.Squares += u.Weight * u.Weight
+	switch u.State {
+	case pushdapi.UserServed:
+		return
+	case pushdapi.UserSilent:
+		r.Silent += u.Weight
+	case pushdapi.UserUnserved:
+		r.Unserved += u.Weight
+	}
+	if slices.ContainsFunc(cohorts, func(id ID) bool { return id != r.ID && s.outage(id) != nil }) {
+		r.Explained += u.Weight
+	}
+	if s.outage(r.ID) != nil { // the lowest hashes are in the samples of all nodes
+		r.Victims = pushdapi.AddToSketch(r.Victims, u.Hash)
+		r.Victims = r.Victims[:min(len(r.Victims), victimsMax)]
+	}
+}
+
+func largestFirst(rows map[ID]*Row) []*Row {
+	return slices.SortedFunc(maps.Values(rows), func(a, b *Row) int { return cmp.Or(cmp.Compare(b.Users, a.Users), compareIDs(a.ID, b.ID)) })
+}

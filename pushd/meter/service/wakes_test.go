@@ -1,0 +1,51 @@
+package service
+
+import (
+	"fmt"
+	"math"
+	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+)
+
+func TestFirstLateAnswerIsForgiven(t *testing.T) {
+	var w Wakes
+	start := uint32(math.MaxUint32 - 45_000) // the clock wraps
+	f := func(what string, ms uint32, want pushdapi.UserState) {
+		t.Helper()
+		w.Sweep(start + ms)
+		expect(t, what, int(w.Overdue(1, start+ms)), int(want))
+	}
+	f("the first overdue answer", 0, pushdapi.UserSilent)
+	w.Alive(1, true, start+40_000)
+	w.Alive(1, false, start+40_010)
+	f("while the client catches up", 40_500, pushdapi.UserServed)
+	f("back in the pocket", 43_000, pushdapi.UserSilent)
+	w.Alive(1, true, start+50_000)
+	f("after a second late answer", 51_000, pushdapi.UserUnserved)
+	w.Alive(1, false, start+70_000)
+	f("while late answers keep coming", 95_000, pushdapi.UserUnserved)
+	f("when they have stopped", 130_000, pushdapi.UserSilent)
+	expect(t, "entries left", len(w.bySlot), 0)
+}
+
+func TestUserIsSilentOnlyIfAllTheirClientsAre(t *testing.T) {
+	var c Census
+	for conn, user := range []uint32{1, 1, 2} {
+		c.Enter(0, uint64(conn), Member{User: user})
+	}
+	c.SetState(0, 0, pushdapi.UserSilent)
+	c.SetState(0, 2, pushdapi.UserSilent)
+	expect(t, "silent users", int(c.Count(0)[0].Silent), 1)
+}
+
+func TestBusyPollsCountTheirUsersOnce(t *testing.T) {
+	var c Census
+	for conn := range uint64(10 * sampleMax) {
+		c.Enter(0, conn, Member{User: Hash(fmt.Sprint(conn % 50)), Transport: push.ProtoPoll})
+		c.Pause(0, conn, 10_000)
+	}
+	expect(t, "users between two polls", int(c.Count(9_999)[0].Users), 50)
+	expect(t, "applications after the last poll", len(c.Count(10_000)), 0)
+}
