@@ -77,6 +77,9 @@ func TestAlertsAgreeWithTheHealthRules(t *testing.T) {
 	for name, text := range alerts {
 		for _, m := range selector.FindAllStringSubmatch(text, -1) {
 			for code := range strings.SplitSeq(m[1], "|") {
+				if strings.Contains(text, "expr: "+m[0]) && strings.Contains(text, "severity: page") && slices.ContainsFunc(health.Rules(), func(r health.Rule) bool { return r.Code == code && r.OfImpact() }) {
+					t.Errorf("%s pages for %s, however few users that affects", name, code)
+				}
 				if !slices.Contains(exported, code) {
 					t.Errorf("%s: no node reports %s", name, code)
 				}

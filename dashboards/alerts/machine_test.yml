@@ -9,7 +9,7 @@ tests:
       - alertname: PushfleetListenOverflows
         eval_time: 3m
         exp_alerts:
-          - exp_labels: {severity: page, job: pushd, group: shop, instance: "gw-1:7401"}
+          - exp_labels: {severity: ticket, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
               summary: "a full listen queue of gw-1:7401 has dropped 11 connections"
               runbook: "pushctl doctor shows whether to raise somaxconn or the backlog; pushctl knob set accept.rate_max spreads out a reconnect storm"
@@ -30,7 +30,7 @@ tests:
       - alertname: PushfleetStandstill
         eval_time: 3m
         exp_alerts:
-          - exp_labels: {severity: page, job: pushd, group: shop, instance: "gw-1:7401"}
+          - exp_labels: {severity: ticket, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
               summary: "gw-1:7401 is stalled for 20% of the time"
               runbook: "pushctl rec show --fields process.standstill,cpu.steal,stall.cpu shows whether the machine is overloaded; otherwise something is pausing the process"
@@ -52,7 +52,7 @@ tests:
       - alertname: PushfleetReconnectStorm
         eval_time: 4m
         exp_alerts:
-          - exp_labels: {severity: page, job: pushd, instance: "gw-1:7401"}
+          - exp_labels: {severity: ticket, job: pushd, instance: "gw-1:7401"}
             exp_annotations:
               summary: "gw-1:7401 accepts 6k connections per minute"
               runbook: "pushctl closed shows why clients disconnected; pushctl knob set accept.rate_max slows their reconnects"

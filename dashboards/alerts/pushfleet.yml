@@ -1,6 +1,7 @@
 # Alerts for Prometheus and vmalert. They are about time rather than counts:
-# how long something waits, and when it will be full. "page" wakes somebody,
-# "ticket" does not. Each says which command to begin with. Every problem that
+# how long something waits, and when it will be full. "page" wakes somebody, and
+# means that users are hurt or soon will be. A cause that may hurt nobody is a
+# "ticket". Each says which command to begin with. Every problem that
 # pushctl status shows on a node has an alert here; see internal/health.
 #
 # They work at scrape intervals up to 60 s. A short window may then hold fewer
@@ -53,7 +54,7 @@ groups:
           runbook: "pushctl stats --node ADDR shows the reason"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetNodeProblem
-        expr: pushd_problem{reason=~"connections_full|second_store|message_memory_low|handshake_backlog|nats_unreachable|certificate_expired|certificate_name|memory_low|cpu_throttled|listener_failing|connects_refused|subscribes_refused|handshakes_failing|api_handshakes_failing"} > 0
+        expr: pushd_problem{reason=~"connections_full|second_store|message_memory_low|handshake_backlog|nats_unreachable|certificate_expired|certificate_name|memory_low|cpu_throttled|listener_failing"} > 0
         for: 1m
         labels: {severity: page}
         annotations:
@@ -61,7 +62,7 @@ groups:
           runbook: "pushctl status describes the problem and suggests the next command"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetNodeWarning
-        expr: pushd_problem{reason=~"link_slow|flooding|backend_slow|proxied_without_auth|budget_too_high|weak_secret|file_refused|drain_forgotten|clients_late|traffic_changed|failures_rising|publishes_refused|stream_behind|clients_blocked|clients_gone|origin_refused|packet_loss|logins_unconfirmed|requests_invalid|reconnect_loop|commands_refused|webhooks_lost|token_expiring|backup_failed|backup_overdue|store_not_grown|settings_pending|log_blocked|orders_full"} > 0
+        expr: pushd_problem{reason=~"link_slow|flooding|backend_slow|proxied_without_auth|budget_too_high|weak_secret|file_refused|drain_forgotten|clients_late|traffic_changed|failures_rising|publishes_refused|stream_behind|clients_blocked|clients_gone|origin_refused|packet_loss|logins_unconfirmed|requests_invalid|reconnect_loop|commands_refused|webhooks_lost|token_expiring|backup_failed|backup_overdue|store_not_grown|settings_pending|log_blocked|orders_full|connects_refused|subscribes_refused|handshakes_failing|api_handshakes_failing"} > 0
         for: 2m
         labels: {severity: ticket}
         annotations:
@@ -220,7 +221,7 @@ groups:
   - name: pushfleet-queues
     rules:
       - alert: PushfleetOldestMessage
-        # Before the node closes a client that answers nothing for three pings, 75 s.
+        # The metric omits silent clients.
         expr: pushd_queued_oldest_seconds > 10
         for: 30s
         labels: {severity: ticket}
@@ -234,7 +235,7 @@ groups:
           and on (job, instance) pushd_queued_messages / ignoring (window) clamp_min(pushd_delivered_rate{window="10s"}, 1) > 5
           and on (job, instance) pushd_queued_messages > 1000
         for: 1m
-        labels: {severity: page}
+        labels: {severity: ticket}
         annotations:
           summary: "messages on {{ $labels.instance }} wait up to {{ $value | humanizeDuration }}"
           runbook: "pushctl top --by wait lists the slowest connections; pushctl rec at TIME shows the machine's state at that time"
@@ -244,7 +245,7 @@ groups:
           sum by (job, instance) (deriv(pushd_queued_level_messages{window="10s"}[5m])) > 1
           and on (job, instance) min_over_time(pushd_queued_messages[5m]) > 1000
         for: 5m
-        labels: {severity: page}
+        labels: {severity: ticket}
         annotations:
           summary: "the queues of {{ $labels.instance }} grow by {{ $value | humanize }} messages per second and do not drain"
           runbook: "pushctl top --by drain lists the growing queues; pushctl knob explain queue.messages_max shows their limit"
@@ -308,7 +309,7 @@ groups:
       - alert: PushfleetListenOverflows
         expr: increase(pushd_listen_overflows_total[3m]) > 0
         for: 30s
-        labels: {severity: page}
+        labels: {severity: ticket}
         annotations:
           summary: "a full listen queue of {{ $labels.instance }} has dropped {{ $value | humanize }} connections"
           runbook: "pushctl doctor shows whether to raise somaxconn or the backlog; pushctl knob set accept.rate_max spreads out a reconnect storm"
@@ -316,7 +317,7 @@ groups:
       - alert: PushfleetStandstill
         expr: (rate(pushd_standstill_seconds_total[1m]) or irate(pushd_standstill_seconds_total[3m])) > 0.05
         for: 1m
-        labels: {severity: page}
+        labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} is stalled for {{ $value | humanizePercentage }} of the time"
           runbook: "pushctl rec show --fields process.standstill,cpu.steal,stall.cpu shows whether the machine is overloaded; otherwise something is pausing the process"
@@ -327,7 +328,7 @@ groups:
           60 * (rate(pushd_accepted_total[1m]) or irate(pushd_accepted_total[3m])) > on (job, instance) (0.5 * sum by (job, instance) (pushd_connections))
           and on (job, instance) (rate(pushd_accepted_total[1m]) or irate(pushd_accepted_total[3m])) > 50
         for: 30s
-        labels: {severity: page}
+        labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.instance }} accepts {{ $value | humanize }} connections per minute"
           runbook: "pushctl closed shows why clients disconnected; pushctl knob set accept.rate_max slows their reconnects"
@@ -453,7 +454,7 @@ groups:
     rules:
       - alert: PushfleetNoLeader
         expr: keeper_has_leader == 0
-        for: 5s
+        for: 30s
         labels: {severity: page}
         annotations:
           summary: "the keeper on {{ $labels.instance }} has no leader, so knobs cannot be changed"

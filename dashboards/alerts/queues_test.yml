@@ -32,7 +32,7 @@ tests:
       - alertname: PushfleetWait
         eval_time: 4m
         exp_alerts:
-          - exp_labels: {severity: page, job: pushd, group: shop, instance: "gw-1:7401"}
+          - exp_labels: {severity: ticket, job: pushd, group: shop, instance: "gw-1:7401"}
             exp_annotations:
               summary: "messages on gw-1:7401 wait up to 7s"
               runbook: "pushctl top --by wait lists the slowest connections; pushctl rec at TIME shows the machine's state at that time"
@@ -56,7 +56,7 @@ tests:
       - alertname: PushfleetNeverDrains
         eval_time: 11m
         exp_alerts:
-          - exp_labels: {severity: page, job: pushd, instance: "gw-1:7401"}
+          - exp_labels: {severity: ticket, job: pushd, instance: "gw-1:7401"}
             exp_annotations:
               summary: "the queues of gw-1:7401 grow by 10 messages per second and do not drain"
               runbook: "pushctl top --by drain lists the growing queues; pushctl knob explain queue.messages_max shows their limit"

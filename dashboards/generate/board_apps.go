@@ -9,9 +9,12 @@ func appsBoard() *board {
 		return line{`sum by (application) (rate(` + name + `$S[$__rate_interval]))`, "{{application}}"}
 	}
 	b.head("Service")
-	b.add(8, height, timely("Delivered within 1 s", "pushd_app", "sum by (application)", "{{application}}"))
-	b.add(8, height, graph("Lost per second", look{problem: true, unit: "short", soft: 1, about: aboutLost}, rate("pushd_app_lost_total")))
-	b.add(8, height, graph("Unserved users", look{problem: true, unit: "short", soft: 1, about: "Connected users who lose messages, get them late or lack a subscription."}, level("pushd_app_unserved_users")))
+	b.add(8, height, graph("Served users", look{unit: "short"},
+		line{`sum by (application) (pushd_app_users$S - pushd_app_unserved_users$S - pushd_app_silent_users$S)`, "{{application}}"}))
+	b.add(8, height, graph("Unserved users", look{problem: true, unit: "short", soft: 1, about: aboutUnserved}, level("pushd_app_unserved_users")))
+	b.add(8, height, graph("Silent users", look{unit: "short", soft: 1, about: aboutSilent}, level("pushd_app_silent_users")))
+	b.add(12, height, timely("Delivered within 1 s", "pushd_app", "sum by (application)", "{{application}}"))
+	b.add(12, height, graph("Lost per second", look{problem: true, unit: "short", soft: 1, about: aboutLost}, rate("pushd_app_lost_total")))
 
 	b.head("Traffic")
 	b.add(8, height, graph("Connections", look{unit: "short", stack: true}, level("pushd_app_connections")))

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -21,21 +20,24 @@ func TestOnlyTheTeeDashboardSelectsShadows(t *testing.T) {
 	}
 }
 
-func TestNoProblemIsDrawnInGreen(t *testing.T) {
-	problem := regexp.MustCompile(`(?i)affected|unserved|problem|dropped|lost|refused|failed|failures|down\b|drift|stalls|delayed|retransmitted`)
+func TestNodesAndReasonsHaveDifferentColours(t *testing.T) {
 	seen := 0
 	for _, b := range boards() {
 		for _, p := range b.panels {
-			if title, _ := p["title"].(string); p["type"] == "timeseries" && problem.MatchString(title) {
-				seen++
-				// The first colour of the default palette is green.
-				if colour := p["fieldConfig"].(object)["defaults"].(object)["color"].(object); colour["mode"] != "shades" {
-					t.Errorf("%s: %q has the colours %v", b.name, title, colour)
-				}
+			if p["type"] != "timeseries" {
+				continue
+			}
+			targets := p["targets"].([]object)
+			if len(targets) == 1 && !strings.Contains(targets[0]["legendFormat"].(string), "{{") {
+				continue
+			}
+			seen++
+			if colour := p["fieldConfig"].(object)["defaults"].(object)["color"].(object); colour["mode"] != "palette-classic" {
+				t.Errorf("%s: %q has the colours %v", b.name, p["title"], colour)
 			}
 		}
 	}
 	if seen == 0 {
-		t.Error("no panel shows a problem")
+		t.Error("no panel has several lines")
 	}
 }

@@ -1,5 +1,7 @@
 package main
 
+import "strings"
+
 // A line is one target: an expression and how its series are called.
 type line struct{ expr, legend string }
 
@@ -8,7 +10,7 @@ type look struct {
 	unit     string
 	about    string    // what one should know to read it
 	stack    bool      // areas on top of each other
-	problem  bool      // every line is a problem, so none is green
+	problem  bool      // a single line is red; several lines need colours that tell them apart
 	allClear string    // the name of the one line that is no problem, and therefore grey
 	percent  bool      // from 0 to 1
 	log      bool      // logarithmic axis
@@ -40,8 +42,8 @@ func graph(title string, l look, lines ...line) object {
 		"lineInterpolation": "linear", "axisPlacement": "auto", "gradientMode": "none", "pointSize": 4,
 		"scaleDistribution": object{"type": "linear"}, "stacking": object{"mode": "none", "group": "A"}}
 	defaults := object{"color": object{"mode": "palette-classic"}, "custom": custom}
-	if l.problem {
-		defaults["color"] = object{"mode": "shades", "fixedColor": "red"}
+	if l.problem && len(lines) == 1 && !strings.Contains(lines[0].legend, "{{") {
+		defaults["color"] = object{"mode": "fixed", "fixedColor": "red"}
 	}
 	if l.stack {
 		custom["stacking"], custom["fillOpacity"] = object{"mode": "normal", "group": "A"}, 40
