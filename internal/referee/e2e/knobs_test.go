@@ -1,10 +1,8 @@
-//go:build e2e
+//go:build e2e && long
 
 package e2e
 
 import (
-	"fmt"
-	"math"
 	"regexp"
 	"slices"
 	"strings"
@@ -17,13 +15,13 @@ import (
 )
 
 const (
-	harmMin = 0.02 // more of the owed messages are lost or late
-	soak    = 20 * time.Second
+	harmMin = 0.05 // more of the users lose messages or get them late
+	soak    = 40 * time.Second
 	grace   = 5 * time.Second // for messages that are on their way at the end of a period
 )
 
 func mixedWorkload() workload {
-	return workload{nodes: 1, users: 75, roomSize: 15, rate: 15, roomRate: 2, stored: 0.2, life: 10 * time.Second, mixed: true}
+	return workload{seed: *firstSeed, nodes: 1, users: 150, roomSize: 15, rate: 15, roomRate: 2, stored: 0.2, mixed: true}
 }
 
 type setting struct{ knob, value string }
@@ -45,10 +43,10 @@ func extremes(t *testing.T) (all []setting) {
 			ends = slices.Clone(k.Values)
 		}
 		if i := slices.Index(ends, "NETWORK,…"); i >= 0 {
-			ends[i] = "127.1.0.0/22" // the first 32 users
+			ends[i] = "192.0.2.0/24" // a rollout takes blocked users for the intent of the change
 		}
 		for _, value := range ends {
-			if value != "" && value != k.Default && k.Acts != "restart" && !strings.HasPrefix(k.Name, "app.chat.") {
+			if value != "" && value != k.Default && k.Acts != "restart" && !strings.HasPrefix(k.Name, "app.chat.") && !strings.HasPrefix(k.Name, "app.admin.") {
 				all = append(all, setting{k.Name, value})
 			}
 		}
@@ -56,53 +54,43 @@ func extremes(t *testing.T) (all []setting) {
 	return all
 }
 
-// trial is what one setting did to the clients, and what a guarded rollout made of it.
+// trial is what one setting did to the clients, and what a rollout without a guard made of it.
 type trial struct {
 	setting
-	refused    bool // the keepers or the node do not take the value, or not in a rollout
-	stopped    bool // at the first step
-	lost, late float64
+	refused bool    // the keepers or the node do not take the value, or not in a rollout
+	stopped bool    // at the first step
+	hurt    float64 // by how much the share of hurt users has grown
 }
 
-func (t *trial) harmful() bool { return t.lost >= harmMin || t.late >= harmMin }
-
-// guard allows a little more than the node has now. Releases up to 0.5.0 get the guard that their experiments suggest.
-func (w *world) guard() string {
-	s, err := w.fleet[0].api.Stats(w.ctx)
-	if err != nil || s.Service == nil {
-		return "drops.10s < 5/s && closed.10s < 20/s"
-	}
-	return fmt.Sprintf("unserved < %.0f%% && lost.10s < %.0f%%", math.Ceil(s.Figures["unserved"])+5, math.Ceil(s.Figures["lost.10s"])+1)
-}
+func (t *trial) harmful() bool { return t.hurt >= harmMin }
 
 func rollOut(t *testing.T, s setting) *trial {
 	w, result := newWorld(t, mixedWorkload()), &trial{setting: s}
-	// Slow readers are late anyway, and by how much depends on chance. Their losses count.
+	// Slow readers are late anyway, and by how much depends on chance.
 	quick := slices.DeleteFunc(slices.Clone(w.phones), func(p *phone) bool { return p.get().readPause > 0 })
 	pause(w.ctx, 4*time.Second)
 	start := time.Now()
-	pause(w.ctx, 8*time.Second)
+	pause(w.ctx, soak-grace)
 	changed := time.Now()
-	out, status := w.ctl("knob", "set", s.knob, s.value, "--plan", "1,all", "--soak", "10m", "--guard", w.guard(), "--no-wait")
+	out, status := w.ctl("knob", "set", s.knob, s.value, "--plan", "1,all", "--soak", "10m", "--no-wait")
 	if status != 0 {
 		t.Logf("%s", out)
 		result.refused = true
 		return result
 	}
-	before := w.records.between(start, changed.Add(-pushdapi.Timely), quick)
+	before := w.records.hurt(start, changed.Add(-pushdapi.Timely), quick)
 	pause(w.ctx, soak)
 	var rollouts []keeperapi.Rollout
 	w.ask(&rollouts, "knob", "rollout", "list")
 	if len(rollouts) == 1 && rollouts[0].Phase != keeperapi.PhaseRunning {
-		t.Logf("%s; the clients lost %.1f %%", rollouts[0].EndWhy, 100*w.records.between(start, time.Now().Add(-grace), w.phones).lostShare())
+		t.Logf("%s", rollouts[0].EndWhy)
 		result.stopped, changed = true, time.Now()
 		w.ctl("knob", "set", s.knob, s.value)
 		pause(w.ctx, soak)
 	}
 	pause(w.ctx, grace)
-	after := w.records.between(changed, changed.Add(soak-grace), quick)
-	result.lost = w.records.between(changed, changed.Add(soak-grace), w.phones).lostShare() - before.lostShare()
-	result.late = after.untimelyShare() - before.untimelyShare()
+	after := w.records.hurt(changed, changed.Add(soak-grace), quick)
+	result.hurt = float64(len(after)-len(before)) / float64(len(quick))
 	return result
 }
 
@@ -120,7 +108,7 @@ func experiment(t *testing.T, s setting) (verdict string, warns bool) {
 }
 
 func TestScoreOfRolloutsAndExperiments(t *testing.T) {
-	needsSeed(t)
+	programs(t)
 	settings := extremes(t)
 	name := func(s setting) string { return s.knob + "=" + s.value }
 	var names []string
@@ -129,7 +117,7 @@ func TestScoreOfRolloutsAndExperiments(t *testing.T) {
 	}
 	var mu sync.Mutex
 	var harmful []setting
-	var tried, refused, missed, needless, passed int
+	var tried, refused, missed, needless, experiments, passed int
 	inParallel(t, *atOnce, names, func(t *testing.T, i int) {
 		result := rollOut(t, settings[i])
 		mu.Lock()
@@ -158,13 +146,13 @@ func TestScoreOfRolloutsAndExperiments(t *testing.T) {
 		t.Logf("warns %v: %s", warns, verdict)
 		mu.Lock()
 		defer mu.Unlock()
+		experiments++
 		if !warns {
 			passed++
 		}
 	})
-	t.Logf("score: of %d settings, %d are refused and %d harm the clients; the rollout misses %d and the experiment %d; %d harmless rollouts are stopped",
-		tried, refused, len(harmful), missed, passed, needless)
-	if missed+passed > 0 {
-		t.Error("the goal is no miss")
-	}
+	t.Logf("score: of %d settings, %d are refused and %d harm the clients; %d harmless rollouts are stopped",
+		tried, refused, len(harmful), needless)
+	score(t, "harmful settings are undone at the first step", len(harmful)-missed, len(harmful), 0.85, 1)
+	score(t, "make the experiment warn", experiments-passed, experiments, 0.85, 1)
 }

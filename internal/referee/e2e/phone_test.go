@@ -3,78 +3,94 @@
 package e2e
 
 import (
+	"bufio"
+	"cmp"
 	"context"
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io"
 	random "math/rand/v2"
 	"net"
-	"slices"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/gobwas/ws"
-	"github.com/gobwas/ws/wsutil"
-
-	"github.com/pushfleet/pushfleet/client/backend"
 )
 
-// habits describe how a phone and the services around it behave.
+// longAbsence outlasts a position, a token and a silent connection.
+const longAbsence = 90 * time.Second
+
+// habits describe how a client and the services around it behave.
 type habits struct {
-	life, away time.Duration // of a connection and of the time between two, on average
-	readPause  time.Duration // after each message
-	wrongKey   bool          // the login service signs with an unknown key
-	noRights   bool          // its tokens allow no group
-	cutOff     bool          // its attempts to connect do not reach a node
-	blocked    bool          // it connects from 127.2.0.0/16
-	frozen     bool          // it reads nothing
-	noAcks     bool
-	gone       bool // its user has left
+	life      time.Duration // of a visit, on average
+	away      time.Duration // between two visits; 0 leaves that to the crowd
+	readPause time.Duration // after each message
+	loss      float64       // of the packets from the node; at 1, attempts to connect do not arrive either
+	wrongKey  bool          // the login service signs with an unknown key
+	noRights  bool          // its tokens allow no group
+	blocked   bool          // it connects from blockedNetwork
+	frozen    bool          // it reads nothing, although its user waits
+	buffered  bool          // a proxy holds back its stream, so it gives up after 8 s
+	noAcks    bool
 }
 
-// phone is the client of one user. It resumes, acknowledges and returns by itself.
-type phone struct {
-	w         *world
-	index     int
-	user, app string
-	groups    []string
-	home      *node
+// absence is the way in which a user has left.
+type absence int
 
-	mu        sync.Mutex
-	habits    habits
-	socket    net.Conn // nil while it is not connected
-	connected bool     // it has had its hello
-	resting   bool     // it has closed its connection on purpose
+const (
+	present absence = iota
+	closing
+	suspending // the kernel acknowledges, and nobody reads
+	vanishing  // no packet arrives or leaves
+)
+
+// phone is the client of one user, on any device. It resumes, acknowledges and returns by itself.
+type phone struct {
+	w                  *world
+	index              int
+	user, app          string
+	groups             []string
+	home               *node
+	device             device
+	transport, version string
+	network            byte
+	poorLink           bool
+
+	mu      sync.Mutex
+	habits  habits
+	link    *link // the latest one
+	absence absence
+	expired bool        // its next attempt has an old token
+	visit   *time.Timer // ends the visit
 
 	pos       string
 	groupsPos map[string]string
 }
 
-func newPhone(w *world, i int) *phone {
-	p := &phone{w: w, index: i, app: "shop", home: w.fleet[i%w.nodes], habits: habits{life: w.life, away: 2 * time.Second}, groupsPos: map[string]string{}}
-	if i >= w.users-w.smallApp {
+func newPhone(w *world, i int, r *random.Rand) *phone {
+	p := &phone{w: w, index: i, app: "shop", home: w.fleet[i%w.nodes], groupsPos: map[string]string{}}
+	w.crowd.equip(p, r)
+	if i >= w.users-w.tinyApp {
+		p.app = "admin"
+	} else if i >= w.users-w.tinyApp-w.smallApp {
 		p.app = "chat"
 	}
-	p.user, p.groups = fmt.Sprintf("%s:u%d", p.app, i), []string{fmt.Sprintf("%s:room%d", p.app, i/w.roomSize)}
+	p.user = fmt.Sprintf("%s:u%d", p.app, i)
+	p.groups = []string{fmt.Sprintf("%s:room%d", p.app, i/w.roomSize)}
 	if w.mixed {
 		p.groups = append(p.groups, fmt.Sprintf("%s:team%d", p.app, i%7))
-	}
-	if w.mixed && i%25 == 0 {
-		p.habits.readPause = 100 * time.Millisecond
+		if i%50 == 0 {
+			p.habits.readPause = 100 * time.Millisecond
+		} else if i%2 == 0 { // many knobs act only on a new connection
+			p.habits.life = 10 * time.Second
+			p.habits.away = 2 * time.Second
+		}
 	}
 	return p
-}
-
-func (p *phone) wants(group string) bool { return slices.Contains(p.groups, group) }
-
-// address puts eight users into each network.
-func (p *phone) address() net.IP {
-	provider := byte(1)
-	if p.get().blocked {
-		provider = 2
-	}
-	return net.IPv4(127, provider, byte(p.index/8), byte(1+p.index%8))
 }
 
 func (p *phone) get() habits {
@@ -87,139 +103,201 @@ func (p *phone) set(change func(*habits)) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	change(&p.habits)
+	p.applyLoss()
 }
 
-// hangUp ends the connection with a close frame, as an application does.
-func (p *phone) hangUp() {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.connected {
-		p.resting = true
-		_ = wsutil.WriteClientMessage(p.socket, ws.OpClose, ws.NewCloseFrameBody(ws.StatusNormalClosure, ""))
+// applyLoss needs the lock.
+func (p *phone) applyLoss() {
+	switch {
+	case p.link == nil:
+	case p.absence == vanishing:
+		p.link.lose(1)
+	case p.poorLink:
+		p.link.lose(max(0.05, p.habits.loss))
+	default:
+		p.link.lose(p.habits.loss)
 	}
 }
 
-// drop ends the connection without a close frame. resting says that the user does not mind, as in a tunnel.
-func (p *phone) drop(resting bool) {
+// drop ends the connection without a close frame, against the user's wish.
+func (p *phone) drop() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.socket != nil {
-		p.resting = resting
-		p.socket.Close()
+	if p.link != nil && p.absence == present {
+		p.link.socket.Close()
+	}
+}
+
+// beginVisit needs the lock.
+func (p *phone) beginVisit() {
+	p.absence = present
+	p.visit = time.AfterFunc(5*time.Second+time.Duration(random.ExpFloat64()*float64(p.habits.life)), func() { p.w.crowd.endVisit(p) })
+}
+
+// leave ends a visit for a time, unless the user is away already.
+func (p *phone) leave(how absence, away time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.absence != present || p.visit == nil || p.w.ctx.Err() != nil {
+		return
+	}
+	p.visit.Stop()
+	p.absence = how
+	p.w.records.leave(p)
+	p.applyLoss()
+	if how == closing && p.link != nil && p.habits.loss < 1 {
+		p.link.hangUp()
+	}
+	time.AfterFunc(away, func() { p.comeBack(away) })
+}
+
+func (p *phone) comeBack(after time.Duration) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.expired = after >= longAbsence
+	if p.link != nil && p.habits.loss < 1 && (p.absence != suspending || p.expired) {
+		p.link.socket.Close()
+	}
+	if after < longAbsence/3 {
+		p.w.records.comeBack(p, true)
+	} else { // the gap at its return covers the time that the client needs to connect
+		time.AfterFunc(time.Second, p.expectMessages)
+	}
+	p.beginVisit()
+}
+
+func (p *phone) expectMessages() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.absence == present {
+		p.w.records.comeBack(p, false)
+	}
+}
+
+// awake waits until the client runs and has a network. It returns false at the end of the test.
+func (p *phone) awake() bool {
+	for {
+		p.mu.Lock()
+		runs := p.absence == present && !p.habits.frozen && p.habits.loss < 1
+		p.mu.Unlock()
+		if runs || !pause(p.w.ctx, 200*time.Millisecond) {
+			return p.w.ctx.Err() == nil
+		}
 	}
 }
 
 func (p *phone) run() {
-	ctx := p.w.ctx
-	p.w.records.leave(p)
-	for away := random.N(2 * time.Second); pause(ctx, away); away = time.Duration((0.5 + random.Float64()) * float64(p.get().away)) {
-		h := p.get()
-		if h.gone {
-			continue
+	pause(p.w.ctx, random.N(2*time.Second+time.Duration(p.w.users)*time.Millisecond))
+	for p.awake() {
+		began := time.Now()
+		wasExpired := p.connect()
+		if time.Since(began) < time.Second && !wasExpired {
+			pause(p.w.ctx, time.Second+random.N(2*time.Second))
 		}
-		p.w.records.comeBack(p)
-		if !h.cutOff {
-			p.session(h)
-		}
-		p.mu.Lock()
-		if p.resting {
-			p.w.records.leave(p)
-		}
-		p.socket, p.connected, p.resting = nil, false, false
-		p.mu.Unlock()
 	}
 }
 
-func (p *phone) url(h habits) string {
-	secret, claims := p.w.secret, backend.Claims{User: p.user, TTL: time.Hour, Binds: p.groups}
+func (p *phone) token(h habits, expired bool) string {
+	secret, claims := p.w.secret, map[string]any{"sub": p.user, "exp": time.Now().Add(2 * time.Hour).Unix(), "binds": p.groups}
 	if h.wrongKey {
 		secret = append([]byte("x"), secret...)
 	}
 	if h.noRights {
-		claims.Binds = nil
+		claims["binds"] = []string{}
 	}
-	token, err := backend.SignToken(secret, claims)
-	if err != nil {
-		panic(err)
+	if expired {
+		claims["exp"] = time.Now().Add(-time.Minute).Unix()
 	}
-	n := p.home
-	if n.closed.Load() {
-		n = p.w.fleet[0]
-	}
-	url := fmt.Sprintf("ws://%s/connect?resume=1&gaps=lost&token=%s", n.clients, token)
+	payload, _ := json.Marshal(claims) // these types always encode
+	encode := base64.RawURLEncoding.EncodeToString
+	text := encode([]byte(`{"alg":"HS256"}`)) + "." + encode(payload)
+	mac := hmac.New(sha256.New, secret)
+	mac.Write([]byte(text))
+	return text + "." + encode(mac.Sum(nil))
+}
+
+func (p *phone) query(expired bool) string {
+	query := "resume=1&gaps=lost&client=" + p.version + "&token=" + p.token(p.get(), expired)
 	if p.pos != "" {
-		url += "&last=" + p.pos
+		query += "&last=" + p.pos
 	}
 	for _, group := range p.groups {
-		url += "&subscribe=" + group
+		query += "&subscribe=" + group
 		if p.groupsPos[group] != "" {
-			url += "@" + p.groupsPos[group]
+			query += "@" + p.groupsPos[group]
 		}
 	}
-	return url
+	return query
 }
 
 // dial uses a small receive buffer, like that of a phone on a slow network.
-func (p *phone) dial(ctx context.Context, network, address string) (net.Conn, error) {
+func (p *phone) dial() (*link, error) {
 	small := func(_, _ string, raw syscall.RawConn) error {
 		return raw.Control(func(fd uintptr) { _ = syscall.SetsockoptInt(int(fd), syscall.SOL_SOCKET, syscall.SO_RCVBUF, 16<<10) })
 	}
-	return (&net.Dialer{LocalAddr: &net.TCPAddr{IP: p.address()}, Control: small}).DialContext(ctx, network, address)
+	network, n := p.network, p.home
+	if p.get().blocked {
+		network = blockedNetwork
+	}
+	if n.closed.Load() {
+		n = p.w.fleet[0]
+	}
+	from := &net.TCPAddr{IP: net.IPv4(127, network, byte(p.index/100), byte(1+p.index%100))}
+	socket, err := (&net.Dialer{LocalAddr: from, Control: small, Timeout: 8 * time.Second, KeepAlive: -1}).DialContext(p.w.ctx, "tcp", n.clients)
+	if err != nil {
+		return nil, err
+	}
+	l := &link{socket: socket.(*net.TCPConn), in: bufio.NewReader(socket), isWebSocket: p.transport == "ws"}
+	if p.poorLink {
+		l.delay = 300 * time.Millisecond
+	}
+	return l, socket.SetReadDeadline(time.Now().Add(8 * time.Second))
 }
 
-// session runs one connection.
-func (p *phone) session(h habits) {
-	socket, buffered, _, err := ws.Dialer{NetDial: p.dial, Timeout: 8 * time.Second}.Dial(p.w.ctx, p.url(h))
+// connect runs one connection, and reports whether its token had expired.
+func (p *phone) connect() (expired bool) {
+	l, err := p.dial()
 	if err != nil {
-		return
+		return false
 	}
-	defer socket.Close()
-	defer context.AfterFunc(p.w.ctx, func() { socket.Close() })()
+	defer l.socket.Close()
+	defer context.AfterFunc(p.w.ctx, func() { l.socket.Close() })()
 	p.mu.Lock()
-	p.socket = socket
+	p.link = l
+	expired = p.expired
+	p.expired = false
+	p.applyLoss()
 	p.mu.Unlock()
-	defer time.AfterFunc(5*time.Second+time.Duration(random.ExpFloat64()*float64(h.life)), p.rest).Stop()
-	var in io.Reader = socket
-	if buffered != nil {
-		in = buffered
+	for {
+		body, err := l.request(p.query(expired), p.transport)
+		if err != nil || p.read(l, body) != io.EOF || p.transport != "poll" {
+			p.awake() // a client without a network cannot close its connection
+			return expired
+		}
+	}
+}
+
+// read handles the frames of one session.
+func (p *phone) read(l *link, body *bufio.Reader) error {
+	if p.get().buffered {
+		_ = l.socket.SetReadDeadline(time.Now().Add(8 * time.Second))
+		_, err := io.Copy(io.Discard, body)
+		return err
 	}
 	for {
-		for p.get().frozen && pause(p.w.ctx, 200*time.Millisecond) {
-		}
-		header, err := ws.ReadHeader(in)
-		if err != nil || header.OpCode == ws.OpClose {
-			return
-		}
-		payload := make([]byte, header.Length)
-		if _, err := io.ReadFull(in, payload); err != nil {
-			return
-		}
-		if header.OpCode == ws.OpPing {
-			p.write(ws.OpPong, payload)
-		} else {
-			p.handle(payload)
+		text, isPing, err := l.next(body)
+		switch {
+		case !p.awake() || err != nil:
+			return err
+		case isPing:
+			l.send(ws.OpPong, text)
+		default:
+			p.handle(l, text)
 		}
 	}
 }
 
-// rest ends a connection as phones do all the time. A phone that is behind or has a fault keeps its connection.
-func (p *phone) rest() {
-	switch h := p.get(); {
-	case h.frozen || h.readPause > 0:
-	case random.IntN(2) == 0:
-		p.hangUp()
-	default:
-		p.drop(true)
-	}
-}
-
-func (p *phone) write(op ws.OpCode, payload []byte) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	_ = wsutil.WriteClientMessage(p.socket, op, payload) // the next read fails too
-}
-
-func (p *phone) handle(text []byte) {
+func (p *phone) handle(l *link, text []byte) {
 	var f struct {
 		Type, Pos, Group, Gpos string
 		Time                   json.RawMessage // of a stored message
@@ -228,24 +306,24 @@ func (p *phone) handle(text []byte) {
 	if json.Unmarshal(text, &f) != nil {
 		return
 	}
-	if f.Pos != "" {
-		p.pos = f.Pos
-	}
+	isFirst := p.pos == "" && f.Pos != ""
+	p.pos = cmp.Or(f.Pos, p.pos)
 	if f.Group != "" && (f.Gpos != "" || f.Type == "gap") {
 		p.groupsPos[f.Group] = f.Gpos
 	}
 	switch {
-	case f.Type == "hello":
+	case isFirst:
 		p.mu.Lock()
-		p.connected = true
+		p.w.records.comeBack(p, false)
+		p.beginVisit()
 		p.mu.Unlock()
 	case f.Type == "drain":
-		p.hangUp()
+		l.hangUp()
 	case f.Type == "" && f.Data != nil:
 		p.w.records.receive(p, f.Data.N)
 		h := p.get()
 		if f.Time != nil && !h.noAcks {
-			p.write(ws.OpText, fmt.Appendf(nil, `{"type":"ack","pos":%q}`, p.pos))
+			l.send(ws.OpText, fmt.Appendf(nil, `{"type":"ack","pos":%q}`, p.pos))
 		}
 		if h.readPause > 0 {
 			pause(p.w.ctx, h.readPause)

@@ -3,13 +3,14 @@
 package e2e
 
 import (
+	"slices"
 	"sync"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
-// records is the truth: what each client was owed, and what it got. Nothing in it comes from a node.
+// records is the truth: what each present user was owed, and what it got. Nothing in it comes from a node.
 type records struct {
 	mu       sync.Mutex
 	messages int
@@ -87,11 +88,15 @@ func (r *records) leave(p *phone) {
 	}
 }
 
-func (r *records) comeBack(p *phone) {
+// comeBack records that a user is present. After a brief absence, the user is owed the messages of that time.
+func (r *records) comeBack(p *phone, brief bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	a := r.of(p)
 	a.away = false
+	if !brief {
+		a.owed = slices.DeleteFunc(a.owed, func(d *debt) bool { return d.due.IsZero() })
+	}
 	for _, d := range a.owed {
 		if d.due.IsZero() && d.received.IsZero() {
 			d.due = time.Now()
@@ -99,38 +104,35 @@ func (r *records) comeBack(p *phone) {
 	}
 }
 
-// outcome sums up the messages that were published in a period.
-type outcome struct {
-	owed, lost, late int
-	hurt             map[*phone]bool // have lost a message, or got one late
-}
-
-func (o outcome) lostShare() float64     { return float64(o.lost) / float64(max(1, o.owed)) }
-func (o outcome) untimelyShare() float64 { return float64(o.lost+o.late) / float64(max(1, o.owed)) }
-
-// between judges the messages of a period as of now. A message that is overdue counts as lost.
-func (r *records) between(from, to time.Time, phones []*phone) outcome {
+// present returns the users who are not away.
+func (r *records) present(phones []*phone) []*phone {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	o, now := outcome{hurt: map[*phone]bool{}}, time.Now()
+	return slices.DeleteFunc(slices.Clone(phones), func(p *phone) bool { return r.of(p).away })
+}
+
+// unserved counts the present users who have lost a message or got one late, in about the time that the nodes remember.
+func (r *records) unserved(phones []*phone) int {
+	return len(r.hurt(time.Now().Add(-25*time.Second), time.Now(), r.present(phones)))
+}
+
+// hurt returns the users who have lost a message of a period, have got one late, or still wait for one.
+func (r *records) hurt(from, to time.Time, phones []*phone) (hurt []*phone) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	now := time.Now()
 	for _, p := range phones {
-		for _, d := range r.of(p).owed {
-			if d.published.Before(from) || d.published.After(to) {
-				continue
+		for _, d := range slices.Backward(r.of(p).owed) {
+			if d.published.Before(from) {
+				break
 			}
-			o.owed++
-			if d.age(now) <= pushdapi.Timely {
-				continue
-			}
-			o.hurt[p] = true
-			if d.received.IsZero() {
-				o.lost++
-			} else {
-				o.late++
+			if !d.published.After(to) && d.age(now) > pushdapi.Timely {
+				hurt = append(hurt, p)
+				break
 			}
 		}
 	}
-	return o
+	return hurt
 }
 
 // delay returns how late a client is at a time: the age of its oldest outstanding message, or of a message that it has

@@ -1,7 +1,7 @@
 //go:build e2e
 
 // Package e2e is the referee of the instruments. Real clients record what they were owed, what they got and when. A
-// seed chooses a workload and a change, and the referee compares the claims of pushctl with those records.
+// seed chooses a crowd, a workload and a change, and the referee compares the claims of pushctl with those records.
 //
 // BIN is the folder of the programs, which may be those of an earlier release. "make referee" runs the long sets.
 package e2e
@@ -28,14 +28,15 @@ import (
 
 // workload describes a fleet and its traffic.
 type workload struct {
+	seed         uint64 // of the crowd
 	nodes, users int
-	smallApp     int           // of the users, who belong to the application chat; the others belong to shop
-	roomSize     int           // each user is in one room
-	rate         float64       // messages per second to single users
-	roomRate     float64       // and to rooms
-	stored       float64       // the share of the messages to users that is stored
-	life         time.Duration // of a connection, on average
-	mixed        bool          // adds bursts, slow readers and a second group for each user
+	tinyApp      int     // of the users, who belong to the application admin
+	smallApp     int     // of the users, who belong to the application chat; the others belong to shop
+	roomSize     int     // each user is in one room
+	rate         float64 // messages per second to single users
+	roomRate     float64 // and to rooms
+	stored       float64 // the share of the messages to users that is stored
+	mixed        bool    // adds bursts, short visits, slow readers and a second group for each user
 }
 
 // world is a running workload.
@@ -47,6 +48,8 @@ type world struct {
 	secret   []byte
 	fleet    []*node
 	phones   []*phone
+	crowd    crowd
+	members  map[string][]*phone // by group
 	records  records
 	edit     atomic.Pointer[func(to *phone, m *pushdapi.Send)] // changes what the back end sends; to is nil for a room
 	silent   atomic.Bool                                       // the back end has nothing to send
@@ -69,14 +72,23 @@ func programs(t *testing.T) string {
 func newWorld(t *testing.T, load workload) *world {
 	w := &world{workload: load, t: t, ctx: t.Context(), programs: programs(t), secret: []byte(rand.Text() + rand.Text())}
 	w.startNodes()
+	r := random.New(random.NewPCG(w.seed, 0))
+	w.crowd = newCrowd(r)
+	w.members = map[string][]*phone{}
 	for i := range w.users {
-		w.phones = append(w.phones, newPhone(w, i))
+		p := newPhone(w, i, r)
+		w.phones = append(w.phones, p)
+		for _, group := range p.groups {
+			w.members[group] = append(w.members[group], p)
+		}
 	}
 	for _, p := range w.phones {
 		go p.run() // until the test ends
 	}
-	w.repeat(w.rate, func() { w.sendToUser(w.phones[random.IntN(w.users)]) })
-	w.repeat(w.roomRate, func() {
+	repeat(w.ctx, w.rate, func() { w.sendToUser(w.phones[random.IntN(w.users)]) })
+	repeat(w.ctx, w.rate/10, w.sendToOfflineUser)
+	repeat(w.ctx, w.rate/200, func() { w.send(nil, pushdapi.Send{User: "shop:careless"}, nil, 70_000) }) // rightly refused
+	repeat(w.ctx, w.roomRate, func() {
 		groups := w.phones[random.IntN(w.users)].groups
 		w.sendToGroup(groups[random.IntN(len(groups))])
 	})
@@ -93,7 +105,7 @@ func (w *world) startNodes() {
 	}
 	for i := range w.nodes {
 		flags := []string{"--node-name", fmt.Sprint("gw-", i+1), "--loops", "1", "--auth", "jwt", "--auth-jwt-hs256-secret-file", secretFile,
-			"--app", "shop", "--app", "chat", "--fleet", "127.0.0.1:0", "--proxy-trusted", "192.0.2.1"}
+			"--app", "shop", "--app", "chat", "--app", "admin", "--fleet", "127.0.0.1:0", "--proxy-trusted", "192.0.2.1"}
 		if i > 0 {
 			flags = append(flags, "--keeper", filepath.Join(w.fleet[0].Dir, "keeper.sock"))
 		} else {
@@ -122,10 +134,10 @@ func pause(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// repeat calls f at random times, rate times a second on average, until the test ends.
-func (w *world) repeat(rate float64, f func()) {
+// repeat calls f at random times, rate times a second on average, until the context ends.
+func repeat(ctx context.Context, rate float64, f func()) {
 	go func() {
-		for due := time.Now(); rate > 0 && pause(w.ctx, time.Until(due)); due = due.Add(time.Duration(random.ExpFloat64() / rate * 1e9)) {
+		for due := time.Now(); rate > 0 && pause(ctx, time.Until(due)); due = due.Add(time.Duration(random.ExpFloat64() / rate * 1e9)) {
 			go f() // a slow response must not slow the back end down
 		}
 	}()
@@ -149,13 +161,11 @@ func (w *world) sendToUser(p *phone) {
 }
 
 func (w *world) sendToGroup(group string) {
-	var members []*phone
-	for _, p := range w.phones {
-		if p.wants(group) {
-			members = append(members, p)
-		}
-	}
-	w.send(nil, pushdapi.Send{Group: group}, members, 100)
+	w.send(nil, pushdapi.Send{Group: group}, w.members[group], 100)
+}
+
+func (w *world) sendToOfflineUser() {
+	w.send(nil, pushdapi.Send{User: fmt.Sprint("shop:offline", random.Int())}, nil, 100)
 }
 
 // burst sends many messages to one user at once.
