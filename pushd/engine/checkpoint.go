@@ -156,15 +156,22 @@ func (e *Engine) writeCheckpoint(dir string, summaries map[string]streamSummary)
 	return durable.WriteFile(filepath.Join(dir, checkpointFile), text, 0o600)
 }
 
-// watchPurges creates purgeFile when any node requests a purge.
+// watchPurges creates purgeFile when any node requests a purge, or the deletion of a record.
 func (e *Engine) watchPurges() error {
 	c, err := e.Local()
 	if err != nil {
 		return err
 	}
-	_, err = c.Subscribe(server.JSApiStreamPurge, func(m *nats.Msg) {
-		stream := m.Subject[strings.LastIndexByte(m.Subject, '.')+1:]
-		_ = os.WriteFile(e.purgeFile(stream), nil, 0o600) // saveCheckpoint reports a failing disk
-	})
+	for _, subject := range []string{server.JSApiStreamPurge, server.JSApiMsgDelete} {
+		marked := map[string]time.Time{} // by stream
+		_, failure := c.Subscribe(subject, func(m *nats.Msg) {
+			stream := m.Subject[strings.LastIndexByte(m.Subject, '.')+1:]
+			if time.Since(marked[stream]) >= checkpointEvery {
+				marked[stream] = time.Now()
+				_ = os.WriteFile(e.purgeFile(stream), nil, 0o600) // saveCheckpoint reports a failing disk
+			}
+		})
+		err = errors.Join(err, failure)
+	}
 	return errors.Join(err, c.Flush())
 }

@@ -2,7 +2,9 @@ package engine
 
 import (
 	"bytes"
+	"encoding/json"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"sync/atomic"
@@ -43,15 +45,39 @@ func (e *Engine) skip(dir string) error {
 	}
 	defer end()
 	for subject, rate := range e.cfg.Store.Blanks {
-		for left := int(float64(rate) * min(max(e.cfg.Store.Sync, time.Second), skipMax).Seconds()); left >= 0 && err == nil; left-- {
-			if left%1000 != 0 {
-				err = c.Publish(subject, nil)
-			} else if _, err = c.Request(subject, nil, askMax); errors.Is(err, nats.ErrNoResponders) { // no such stream yet
-				left, err = 0, nil
-			}
+		count := int(float64(rate) * min(max(e.cfg.Store.Sync, time.Second), skipMax).Seconds())
+		if err := writeBlanks(c, subject, count); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
+}
+
+// blanksMax limits the blanks that a stream holds at once, so that they do not push its messages out.
+const blanksMax = 1000
+
+// writeBlanks uses up more than count positions of the stream with a subject, if there is such a stream.
+func writeBlanks(c *nats.Conn, subject string, count int) error {
+	for left := count; left >= 0; left-- {
+		if left%blanksMax != 0 {
+			if err := c.Publish(subject, nil); err != nil {
+				return err
+			}
+			continue
+		}
+		response, err := c.Request(subject, nil, askMax)
+		if errors.Is(err, nats.ErrNoResponders) {
+			return nil
+		}
+		var ack server.PubAck
+		if err == nil && left > 0 && json.Unmarshal(response.Data, &ack) == nil {
+			_, err = c.Request(fmt.Sprintf(server.JSApiStreamPurgeT, ack.Stream), fmt.Appendf(nil, `{"filter":%q}`, subject), askMax)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // private opens the streams in a folder for nobody else.

@@ -19,6 +19,9 @@ const indexBytes = 70
 // for the others. A stream's newest block keeps its times, because every write needs it. Call LimitCaches when the
 // server logs BeforeReplay, and then regularly.
 func LimitCaches(s *server.Server, budget uint64) (err error) {
+	if err := checkVersion(server.VERSION); err != nil {
+		return err
+	}
 	defer func() {
 		if failure := recover(); failure != nil { // reflect panics if a field is missing or has another type
 			err = fmt.Errorf("cannot reach the server's file stores: %v", failure)

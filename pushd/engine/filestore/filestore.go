@@ -20,6 +20,17 @@ import (
 // cacheTime is how long a block's contents and index stay in memory after their last use.
 const cacheTime = time.Second
 
+// checkedVersion is the release of nats-server whose private code this package was checked against. The linker does not
+// check the signatures of linked functions, so a call into another release could damage the store.
+const checkedVersion = "2.15.3"
+
+func checkVersion(version string) error {
+	if version != checkedVersion {
+		return fmt.Errorf("pushd was built with nats-server %s, and can limit the memory only of %s", version, checkedVersion)
+	}
+	return nil
+}
+
 type keyGenerator func(context []byte) ([]byte, error)
 
 //go:linkname openFileStore github.com/nats-io/nats-server/v2/server.newFileStoreWithCreatedAndMode
@@ -31,6 +42,9 @@ func stopFileStore(store unsafe.Pointer) error
 // Index opens and closes the stream in a folder, as a server with the option SyncAlways would. That rebuilds an
 // outdated index, so that the next server need not. No server may have the stream open.
 func Index(folder string, syncAlways bool) error {
+	if err := checkVersion(server.VERSION); err != nil {
+		return err
+	}
 	text, err := os.ReadFile(filepath.Join(folder, server.JetStreamMetaFile))
 	if err != nil {
 		return err

@@ -21,7 +21,7 @@ const checkedVersion = "2.15.3"
 
 func TestServerVersion(t *testing.T) {
 	if server.VERSION != checkedVersion {
-		t.Fatalf(`nats-server is %s, but its private formats were checked for %s. Check these in its source, and then change checkedVersion:
+		t.Fatalf(`nats-server is %s, but its private formats were checked for %s. Check these in its source, and then change checkedVersion here and in pushd/engine/filestore:
 - filestore.go: the record layout, its flag bits, the checksum keys and the file names (block.go, natsformat.go)
 - filestore.go: deleted records are never read again, a missing index is rebuilt, and no new file holds subjects or payloads (wipe.go)
 - filestore.go: a block with only a tombstone sets the last sequence, and a stream's bytes are the sizes of its records (missing.go)
