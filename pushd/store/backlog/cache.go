@@ -25,7 +25,7 @@ const (
 	lookupCost = 4
 	scanCost   = 0.02 // for passing one message or subject
 	byteCost   = 1.0 / 4096
-	blockBytes = 8 << 20 // the server never scans further for one lookup
+	blockBytes = streams.BlockBytes // the server never scans further for one lookup
 	// loadShare is the share of a segment's cost that reads must have spent on it before it is loaded.
 	// It is below 1 because a reconnect storm usually continues.
 	loadShare = 0.3

@@ -10,6 +10,7 @@ import (
 // copied is what a part has taken from the read copy.
 type copied struct {
 	first uint64  // see readcopy.Result
+	count int64   // of messages, none of which was surplus
 	share float64 // of the log, which the part need not read
 }
 
@@ -30,34 +31,14 @@ func (r *Reader) readCopy(ctx context.Context, parts []*part) {
 		}
 		p.at, p.waiting, p.more = result.Upto, p.waiting+int64(result.Left), p.more || result.Left > 0
 		p.done = result.Complete && p.at >= p.upto && !p.toEnd
-		p.copied = copied{result.First, (float64(result.Upto) - float64(state.FirstSeq)) / float64(state.LastSeq+1-state.FirstSeq)}
+		p.copied = copied{result.First, p.waiting, (float64(result.Upto) - float64(state.FirstSeq)) / float64(state.LastSeq+1-state.FirstSeq)}
 	}
 }
 
-// logBytes returns the size of the part of the log that parts must read.
-func logBytes(c *cache, parts ...*part) uint64 {
-	share := 1.0
-	for _, p := range parts {
-		share = min(share, p.copied.share)
-	}
-	return uint64(float64(c.storeBytes) * (1 - max(0, share)))
-}
-
-// skipDisplaced returns the position after which a part has as many messages as the log keeps. The copy still has the
-// messages that those after its end have displaced.
-func (r *Reader) skipDisplaced(ctx context.Context, p *part, after uint64, kept int64) (uint64, error) {
-	if p.copied.first == 0 || p.waiting <= kept {
-		return after, nil
-	}
-	positions := []uint64{after}
-	err := r.sizes(ctx, p, max(after, p.since), func(seq uint64, _ int) { positions = append(positions, seq) })
-	return positions[max(0, len(positions)-1-int(kept))], err
-}
-
-// sizes calls each with the position and size of every message of a part after a position.
-func (r *Reader) sizes(ctx context.Context, p *part, after uint64, each func(seq uint64, size int)) (err error) {
+// sizes calls each with the position and size of every message of a subject after a position.
+func (r *Reader) sizes(ctx context.Context, subject string, after uint64, each func(seq uint64, size int)) (err error) {
 	for left := 1; left > 0; {
-		query := readcopy.Query{Subject: p.subject, After: after, Count: rangeMessages, Bytes: rangeBytes}
+		query := readcopy.Query{Subject: subject, After: after, Count: rangeMessages, Bytes: rangeBytes}
 		result := r.config.Copy.Read(ctx, query)[0]
 		for _, m := range result.Messages {
 			after = m.Seq
@@ -68,7 +49,7 @@ func (r *Reader) sizes(ctx context.Context, p *part, after uint64, each func(seq
 		}
 	}
 	for left := uint64(1); left > 0 && err == nil; {
-		left, err = r.client.GetRange(ctx, p.subject, after, rangeMessages, rangeBytes, func(d streams.Direct) {
+		left, err = r.client.GetRange(ctx, subject, after, rangeMessages, rangeBytes, func(d streams.Direct) {
 			after = d.Seq
 			each(d.Seq, len(d.Message().Data))
 		})

@@ -2,6 +2,7 @@ package backlog
 
 import (
 	"context"
+	"slices"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -12,36 +13,37 @@ import (
 const evictionSample = 16 // messages for each poll
 
 // evictions finds users whose backlog is over inbox.messages_max. limitCount sees them only when they return.
-type evictions struct{ last, deleted uint64 }
+type evictions struct{ last uint64 }
 
-// sample looks at the recipients of the newest messages, if the store has deleted any messages since the last call.
+// sample looks at the recipients of the newest messages since the last call. After an error, the next poll takes
+// another sample.
 func (e *evictions) sample(ctx context.Context, r *Reader, info *jetstream.StreamInfo) {
-	before := *e
-	*e = evictions{info.State.LastSeq, info.State.LastSeq - info.State.Msgs}
-	if e.deleted <= before.deleted || e.last <= before.last {
-		return
+	var queries [][]byte
+	for seq := info.State.LastSeq; seq > e.last && seq >= info.State.FirstSeq && len(queries) < evictionSample; seq-- {
+		queries = append(queries, streams.At(seq))
 	}
-	var users, subjects []string
-	after := e.last - min(e.last-before.last, evictionSample)
-	_, err := r.client.GetRange(ctx, ">", after, evictionSample, rangeBytes, func(d streams.Direct) {
+	e.last = info.State.LastSeq
+	var users []string
+	err := r.client.GetMany(ctx, streams.Messages, queries, func(_ int, d streams.Direct) {
 		if m := d.Message(); !m.Group {
-			users, subjects = append(users, string(m.To)), append(subjects, d.Subject)
+			users = append(users, string(m.To))
 		}
 	})
-	if err != nil {
-		return // the next poll takes another sample
+	if err != nil || len(users) == 0 {
+		return
 	}
-	cursors, err := r.cursors.Load(ctx, users...)
+	kept, err := r.keptOf(ctx, users)
 	if err != nil {
 		return
 	}
 	limit := provision.CountLimitOf(info).Current
-	for i, user := range users {
-		further, err := r.client.GetRange(ctx, subjects[i], cursors[user].Seq, 1, rangeBytes, func(streams.Direct) {})
-		if err != nil {
-			return
-		}
-		if int64(further) >= limit {
+	users = slices.DeleteFunc(users, func(user string) bool { return kept[user].count <= limit })
+	cursors, err := r.cursors.Load(ctx, users...)
+	if err != nil {
+		return
+	}
+	for _, user := range users {
+		if cursors[user].Seq < kept[user].oldest {
 			r.config.Evicted(user)
 		}
 	}

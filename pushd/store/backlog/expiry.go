@@ -1,11 +1,13 @@
 package backlog
 
 import (
+	"cmp"
 	"context"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/pushfleet/pushfleet/pushd/store/provision"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
@@ -15,6 +17,8 @@ const (
 	expiringMax   = 1 << 16 // messages that are read in advance; further deletions between two polls are not counted
 	expiringBytes = 32 << 20
 	expiringSoon  = 30 * time.Second
+	// surplusChecksMax limits the deleted messages per poll for which the node checks whether they were surplus.
+	surplusChecksMax = 256
 )
 
 // mayExpire reports whether a stream may soon delete its oldest messages.
@@ -22,13 +26,18 @@ func mayExpire(i *jetstream.StreamInfo) bool {
 	return i.State.Msgs > 0 && (int64(i.State.Bytes) > i.Config.MaxBytes/2 || i.TimeStamp.Sub(i.State.FirstTime) > i.Config.MaxAge-expiringSoon)
 }
 
+// pollBytesMax is more than a store takes between two polls.
+const pollBytesMax = 512 << 20
+
 // oldest returns the position of the oldest message, which may have changed since the last poll.
 func (r *Reader) oldest(ctx context.Context) (first uint64, err error) {
-	if info := r.log.Info(); !mayExpire(info) {
+	info := r.log.Info()
+	mayHaveFilled := r.log.Head() > info.State.LastSeq && info.Config.MaxBytes < 2*pollBytesMax
+	if !mayExpire(info) && !mayHaveFilled {
 		return info.State.FirstSeq, nil
 	}
 	first = r.log.Last() + 1
-	_, err = r.client.GetRange(ctx, ">", 0, 1, rangeBytes, func(d streams.Direct) { first = d.Seq })
+	err = r.client.GetMany(ctx, streams.Messages, [][]byte{streams.NextOf(">", 0)}, func(_ int, d streams.Direct) { first = cmp.Or(d.Seq, first) })
 	return first, err
 }
 
@@ -108,12 +117,18 @@ func (r *Reader) countDeleted(ctx context.Context, e *expiry, info *jetstream.St
 	if err != nil {
 		return err
 	}
+	kept, err := r.keptOf(ctx, users[:min(len(users), surplusChecksMax)])
+	if err != nil {
+		return err
+	}
+	limit := provision.CountLimitOf(info).Current
 	cutoff := info.TimeStamp.Add(-info.Config.MaxAge).UnixNano()
 	full := info.Config.MaxBytes-int64(info.State.Bytes) < int64(e.largest)+info.Config.MaxBytes/20
 	for _, m := range e.next[:n] {
 		e.bytes -= m.size
 		switch {
 		case m.user == "" || m.seq <= cursors[m.user].Seq || !r.config.Belongs(m.user):
+		case kept[m.user].count > limit: // it was surplus
 		case m.storedAt <= cutoff:
 			r.count.overAge.Add(1)
 		case full:

@@ -11,30 +11,27 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/provision"
+	"github.com/pushfleet/pushfleet/pushd/store/surplus"
 )
 
 // limits describes which messages the store may have lost.
 type limits struct {
 	first uint64               // the oldest message that was kept after all parts had been read
 	count provision.CountLimit // the store's limit, which may differ from this node's knob
+	rule  surplus.Rule         // of count
 }
 
 func limitsOf(info *jetstream.StreamInfo) limits {
-	return limits{first: info.State.FirstSeq, count: provision.CountLimitOf(info)}
+	count := provision.CountLimitOf(info)
+	return limits{first: info.State.FirstSeq, count: count, rule: count.Rule()}
 }
 
 // finish builds the response from the parts.
 func (r *Reader) finish(ctx context.Context, q *request, l limits) error {
 	got := q.got
 	for _, p := range q.parts {
-		if p.waiting > l.count.Current+1 || len(p.messages) > 0 && p.messages[0].Seq < l.first { // some were deleted after they were read
-			after, err := r.skipDisplaced(ctx, p, max(got.From, max(1, l.first)-1), l.count.Current+1)
-			if err == nil {
-				err = r.reread(ctx, p, after)
-			}
-			if err != nil {
-				return err
-			}
+		if err := r.skipRemoved(ctx, q, p, l); err != nil {
+			return err
 		}
 		if err := r.limitBytes(ctx, q, p); err != nil {
 			return err
@@ -98,6 +95,27 @@ func (r *Reader) reread(ctx context.Context, p *part, after uint64) error {
 	return nil
 }
 
+// skipRemoved reads a part again if it begins with messages that have expired since they were read, or are surplus.
+func (r *Reader) skipRemoved(ctx context.Context, q *request, p *part, l limits) error {
+	if len(p.messages) == 0 {
+		return nil
+	}
+	oldest := p.messages[0].Seq
+	start := max(oldest, l.first)
+	if p.waiting > p.copied.count && p.waiting > int64(l.rule.KeepAt(oldest)) {
+		kept, err := r.keptAfter(ctx, p.subject, start-1, l.rule)
+		if err != nil {
+			return err
+		}
+		start = max(start, kept.oldest)
+	}
+	if start == oldest {
+		return nil
+	}
+	q.got.Missed = q.got.Missed || start > l.first
+	return r.reread(ctx, p, start-1)
+}
+
 // limitBytes leaves out the oldest messages of a backlog that exceeds inbox.user_bytes_max.
 func (r *Reader) limitBytes(ctx context.Context, q *request, p *part) (err error) {
 	limit := int(r.client.Knobs.Each.Get())
@@ -111,7 +129,7 @@ func (r *Reader) limitBytes(ctx context.Context, q *request, p *part) (err error
 	if len(p.messages) > 0 { // the copy may have earlier ones that the log has displaced
 		after = p.messages[0].Seq - 1
 	}
-	err = r.sizes(ctx, p, after, func(seq uint64, size int) {
+	err = r.sizes(ctx, p.subject, after, func(seq uint64, size int) {
 		total += size
 		sizes, seqs = append(sizes, size), append(seqs, seq)
 	})

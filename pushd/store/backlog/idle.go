@@ -7,6 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
@@ -50,6 +51,15 @@ func (r *Reader) markIdleUsers(ctx context.Context, messages []expiring, upto ui
 	seqOf := map[string]uint64{}
 	for _, m := range messages {
 		seqOf[m.user] = m.seq
+	}
+	later := make([]readcopy.Query, len(messages))
+	for i, m := range messages {
+		later[i] = readcopy.Query{Subject: streams.MessageSubject(false, []byte(m.user)), After: m.seq}
+	}
+	for i, result := range r.config.Copy.Read(ctx, later...) {
+		if result.Left > 0 { // the leader would load the block of the user's newest message
+			delete(seqOf, messages[i].user)
+		}
 	}
 	cursors, err := r.cursors.Load(ctx, slices.Collect(maps.Keys(seqOf))...)
 	if err != nil {

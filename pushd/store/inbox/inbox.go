@@ -5,6 +5,7 @@
 //	reminder     ack_timeout
 //	feed         follows, and forwarding from store nodes to gateways
 //	backlog      reading the messages that a client lacks
+//	cleaner      deleting the messages beyond inbox.messages_max
 //	readcopy     a copy of the messages that is keyed by user and group
 //	acks         how far each user has acknowledged
 //	msglog       appending messages, and reading them as they are stored
@@ -19,7 +20,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -28,6 +31,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/acks"
 	"github.com/pushfleet/pushfleet/pushd/store/backlog"
+	"github.com/pushfleet/pushfleet/pushd/store/cleaner"
 	"github.com/pushfleet/pushfleet/pushd/store/feed"
 	"github.com/pushfleet/pushfleet/pushd/store/maintenance"
 	"github.com/pushfleet/pushfleet/pushd/store/msglog"
@@ -92,12 +96,14 @@ type Inbox struct {
 	Writer      *msglog.Writer
 	Acks        *acks.Table
 	Copy        *readcopy.Copy
+	Cleaner     *cleaner.Cleaner
 	Backlog     *backlog.Reader
 	Feed        Feed
 	Reminders   *reminder.Records
 	Maintenance *maintenance.Operator
 
 	config Config
+	sizes  atomic.Pointer[Sizes]
 	stop   context.CancelFunc
 	tasks  sync.WaitGroup
 }
@@ -144,18 +150,23 @@ func assemble(c Config, gateway bool) (*Inbox, error) {
 	}
 	b := &Inbox{Client: client, config: c}
 	c.Provision.PauseWrites = func(ctx context.Context, change func(context.Context)) { b.Writer.PauseWrites(ctx, change) }
+	c.Provision.AllApplyCount = func(ctx context.Context) bool {
+		return !gateway && b.Cleaner.AllApplyCount(ctx, slices.Concat(c.Peers()))
+	}
 	b.Provisioner = provision.New(client, c.Provision)
 	b.Log = msglog.New(client, b.Provisioner, msglog.Config{Arrived: b.arrived, From: c.From, Since: c.Since, Losses: c.Losses,
 		Rewound: b.rewound, Restored: b.restored, Damaged: c.Refetch, Polled: b.polled, Read: b.read})
 	c.Copy.ErasedAfter = b.erasedAfter
 	b.Copy = readcopy.New(client, b.Log, c.Copy, c.otherStoreNodes)
+	b.Cleaner = cleaner.New(client, b.Log, b.Copy)
 	b.Acks = acks.New(client, b.Log, acks.Reports{Acked: c.Acked, Wanted: c.WantsAcks, Read: func(a store.Ask) bool { return b.Backlog.Read(a) }})
 	b.Backlog = backlog.New(client, b.Log, b.Acks, backlog.Config{Parked: c.Parked, Evicted: c.Evicted, Belongs: c.Belongs,
 		OtherStoreNodes: c.otherStoreNodes, Copy: b.Copy})
-	b.Reminders = reminder.NewRecords(client, b.Acks, c.Belongs)
+	b.Reminders = reminder.NewRecords(client, b.Acks, c.Belongs, b.Backlog.SurplusBefore)
 	b.Writer = msglog.NewWriter(client, msglog.WriterConfig{Ready: b.Log.Ready, Wrote: c.Wrote, Settled: c.Events.Settled,
 		Remind: b.Reminders.Add, Peers: c.Peers, Gateway: gateway})
 	b.Maintenance = maintenance.New(client, b.Acks, maintenance.Config{Node: c.Node, Belongs: c.Belongs, Raising: b.Provisioner.Raising,
+		SurplusBefore: b.Backlog.SurplusBefore, CommonHistory: b.Log.CommonHistory, Copy: b.Copy,
 		Spread: func(ctx context.Context, user string) bool { return b.Feed.Spread(ctx, user) }})
 	return b, nil
 }
@@ -164,13 +175,18 @@ func assemble(c Config, gateway bool) (*Inbox, error) {
 func (b *Inbox) Start() error {
 	ctx, stop := context.WithCancel(context.Background())
 	b.stop = stop
-	err := errors.Join(b.Writer.Start(ctx, &b.tasks), b.Feed.Start(ctx, &b.tasks), b.Backlog.ServeDigest(ctx, b.config.Node), b.Copy.Serve(ctx, b.config.Node))
+	err := errors.Join(b.Writer.Start(ctx, &b.tasks), b.Feed.Start(ctx, &b.tasks), b.Backlog.ServeDigest(ctx, b.config.Node),
+		b.Copy.Serve(ctx, b.config.Node), b.Cleaner.Serve(ctx, b.config.Node))
 	if err != nil {
 		b.Close()
 		return fmt.Errorf("inbox: %w", err)
 	}
 	b.tasks.Go(func() { b.Backlog.Run(ctx) })
 	b.tasks.Go(func() { b.Copy.Run(ctx) })
+	if b.config.Copy.Dir != "" {
+		b.tasks.Go(func() { b.Cleaner.Run(ctx) })
+		b.tasks.Go(func() { b.watchSizes(ctx) })
+	}
 	b.tasks.Go(func() { b.Acks.Run(ctx) })
 	b.tasks.Go(func() { b.Log.Run(ctx, b.Feed) })
 	return nil
@@ -189,6 +205,7 @@ func (b *Inbox) arrived(m *store.Message) {
 
 func (b *Inbox) read(after uint64, subject string, m *store.Message, storedAt time.Time) {
 	b.Copy.Add(after, subject, m, storedAt)
+	b.Cleaner.NoteMessage(len(subject) + len(m.Data))
 }
 
 func (b *Inbox) rewound(to uint64) {
@@ -207,6 +224,7 @@ func (b *Inbox) restored() {
 
 func (b *Inbox) polled(info *jetstream.StreamInfo) {
 	b.Copy.Wake()
+	b.Cleaner.Wake()
 	if b.config.CountsExpired() {
 		b.Backlog.CountExpired(info)
 	}

@@ -8,10 +8,15 @@ import (
 	"strings"
 	"time"
 
+	"github.com/nats-io/nats.go/jetstream"
+
 	"github.com/pushfleet/pushfleet/internal/storebackup"
 	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/cleaner"
+	"github.com/pushfleet/pushfleet/pushd/store/provision"
 	"github.com/pushfleet/pushfleet/pushd/store/reminder"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
+	"github.com/pushfleet/pushfleet/pushd/store/surplus"
 )
 
 // sideStreams are the streams beside the messages, in the order in which a backup reads them. A
@@ -58,6 +63,16 @@ func (op *Operator) Backup(ctx context.Context, w io.Writer) error {
 	if err != nil {
 		return err
 	}
+	omitted, err := op.surplusOf(ctx, before)
+	if err != nil {
+		return err
+	}
+	write := func(m *storebackup.Record) error {
+		if omitted.Has(m.Seq) {
+			return nil
+		}
+		return out.Write(m)
+	}
 	// The second round reads the messages that have pushed older ones out during the first.
 	for round, after := 0, uint64(0); ; round++ {
 		now, err := op.client.LeaderInfo(ctx, streams.Messages)
@@ -69,11 +84,24 @@ func (op *Operator) Backup(ctx context.Context, w io.Writer) error {
 		case round == 2:
 			return out.Close()
 		}
-		if err := op.scanMessages(ctx, after, now.State.LastSeq, out.Write); err != nil {
+		if err := op.scanMessages(ctx, after, now.State.LastSeq, write); err != nil {
 			return err
 		}
 		after = now.State.LastSeq
 	}
+}
+
+// surplusOf returns the messages beyond inbox.messages_max that a log with this state may still have.
+func (op *Operator) surplusOf(ctx context.Context, info *jetstream.StreamInfo) (surplus.List, error) {
+	if !provision.CountLimitOf(info).ByNodes {
+		return nil, nil
+	}
+	if op.config.Copy != nil && streams.PauseOf(info) == nil {
+		if found, err := op.config.Copy.Surplus(ctx, info, info.State.LastSeq, false); err == nil {
+			return found, nil
+		}
+	}
+	return cleaner.ScanSurplus(ctx, op.client, info, info.State.LastSeq)
 }
 
 // scanSide calls each with the records of a side stream and their users or keys.

@@ -13,7 +13,10 @@ import (
 
 	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/provision"
+	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
+	"github.com/pushfleet/pushfleet/pushd/store/surplus"
 )
 
 // erasure is an entry of the log of erasures. The log tells each replica which deleted records to overwrite on its
@@ -60,7 +63,7 @@ func (op *Operator) Erase(ctx context.Context, user string, jobs Recipients) (do
 	if err != nil {
 		return done, err
 	}
-	done.Messages, err = op.countMessages(ctx, streams.MessageSubject(false, []byte(user)))
+	done.Messages, err = op.countMessages(ctx, info, streams.MessageSubject(false, []byte(user)))
 	if err != nil {
 		return done, err
 	}
@@ -88,7 +91,7 @@ func (op *Operator) Erase(ctx context.Context, user string, jobs Recipients) (do
 		case streams.Jobs:
 			err = op.leaveJobs(ctx, user, jobs)
 		case streams.Messages:
-			_, err = op.logErasure(ctx, &erasure{User: e.User, Begun: info.State.LastSeq})
+			err = op.beginErasure(ctx, info, e.User, s.subjects[0])
 		}
 		for _, subject := range s.subjects {
 			if err == nil {
@@ -126,19 +129,44 @@ func (op *Operator) unfollowAll(ctx context.Context, user string) (int, error) {
 	return len(record.Groups), nil
 }
 
-func (op *Operator) countMessages(ctx context.Context, subject string) (n uint64, err error) {
+// countMessages leaves out the surplus.
+func (op *Operator) countMessages(ctx context.Context, info *jetstream.StreamInfo, subject string) (n uint64, err error) {
 	err = op.client.Retry(ctx, func(ctx context.Context) error {
-		s, err := op.client.JS.Stream(ctx, streams.Messages)
-		if err != nil {
-			return err
-		}
-		info, err := s.Info(ctx, jetstream.WithSubjectFilter(subject))
-		if err == nil {
-			n = info.State.Subjects[subject]
-		}
+		counts, err := op.client.CountMessages(ctx, subject)
+		n = counts[0]
 		return err
 	})
-	return n, err
+	return min(n, uint64(provision.CountLimitOf(info).Current+1)), err
+}
+
+// Limits of one query for the positions of a user's messages. A node of release 0.6.0 also sends their data.
+const (
+	positionsMax   = 4096
+	positionsBytes = 512 << 10
+)
+
+// beginErasure logs that an erasure has begun, and deletes the messages that the read copy knows. A purge would
+// stop all writes while it searches the blocks for them.
+func (op *Operator) beginErasure(ctx context.Context, info *jetstream.StreamInfo, userHash []byte, subject string) error {
+	var messages surplus.List
+	query := readcopy.Query{Subject: subject, Count: positionsMax, Bytes: positionsBytes, Kind: readcopy.Erasable}
+	for more := true; more; {
+		result := op.config.Copy.Read(ctx, query)[0]
+		for _, m := range result.Messages {
+			messages = append(messages, surplus.Message{Seq: m.Seq})
+			query.After = m.Seq
+		}
+		more = result.Left > 0
+	}
+	if _, err := op.logErasure(ctx, &erasure{User: userHash, Begun: info.State.LastSeq}); err != nil {
+		return err
+	}
+	messages = messages.Between(0, info.State.LastSeq)
+	common, err := op.config.CommonHistory(ctx, query.After)
+	for err == nil && common == query.After && len(messages) > 0 {
+		messages, err = op.client.DeleteSome(ctx, &info.State, messages)
+	}
+	return nil // the purge deletes the rest
 }
 
 // leaveJobs replaces each record of a job that lists the user.

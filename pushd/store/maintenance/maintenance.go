@@ -13,10 +13,11 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/pushd/store/acks"
+	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
-// Config is the input of New. All fields are required.
+// Config is the input of New. A backup needs only Node, and the other tasks need all fields.
 type Config struct {
 	Node string // this node's name
 	// Belongs is false for a user whose records have moved to another shard.
@@ -25,6 +26,11 @@ type Config struct {
 	Spread func(ctx context.Context, user string) bool
 	// Raising reports whether the node is about to raise a limit of the message stream.
 	Raising func(*jetstream.StreamInfo) bool
+	// SurplusBefore is backlog.Reader.SurplusBefore.
+	SurplusBefore func(ctx context.Context, users []string) (map[string]uint64, error)
+	// CommonHistory is msglog.Log.CommonHistory.
+	CommonHistory func(ctx context.Context, last uint64) (uint64, error)
+	Copy          *readcopy.Copy
 }
 
 // Operator runs the tasks. Its methods may be called from any goroutine.

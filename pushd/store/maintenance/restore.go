@@ -217,6 +217,10 @@ func (r *restore) saveCurrent(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	omitted, err := r.op.surplusOf(ctx, info) // or they would follow the backup's newer messages, and displace them
+	if err != nil {
+		return err
+	}
 	if err := r.Scratch.Truncate(0); err != nil {
 		return err
 	}
@@ -238,7 +242,7 @@ func (r *restore) saveCurrent(ctx context.Context) error {
 		if seen && m.Kind == storebackup.GroupMessage {
 			r.copies = append(r.copies, copied{m.Seq, start, index})
 		}
-		if _, inBackup := slices.BinarySearch(r.ids, m.ID); inBackup || seen || m.Kind == storebackup.UserMessage && m.Seq <= r.acks[m.Name].Seq {
+		if _, inBackup := slices.BinarySearch(r.ids, m.ID); inBackup || seen || omitted.Has(m.Seq) || m.Kind == storebackup.UserMessage && m.Seq <= r.acks[m.Name].Seq {
 			return nil
 		}
 		indexOf[m.ID] = r.result.Kept

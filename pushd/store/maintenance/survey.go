@@ -59,8 +59,17 @@ func (op *Operator) Survey(ctx context.Context, from SurveyPosition, limit int) 
 	if err != nil {
 		return nil, err
 	}
+	messages = slices.DeleteFunc(messages, func(m surveyed) bool { return m.seq <= cursors[m.user].Seq })
+	users := make([]string, len(messages))
+	for i, m := range messages {
+		users[i] = m.user
+	}
+	surplusBefore, err := op.config.SurplusBefore(ctx, users)
+	if err != nil {
+		return nil, errors.Join(store.ErrUnavailable, err)
+	}
 	for _, m := range messages {
-		if c := cursors[m.user]; m.seq > c.Seq {
+		if c := cursors[m.user]; m.seq >= surplusBefore[m.user] {
 			rows[m.user] = rows[m.user].Merge(pushdapi.InboxRow{User: m.user, Waiting: 1, Bytes: m.size, Oldest: m.storedAt, Tries: c.Tries})
 		}
 	}

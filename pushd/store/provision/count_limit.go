@@ -2,53 +2,146 @@ package provision
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
+	"slices"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
+	"github.com/pushfleet/pushfleet/pushd/store/surplus"
 )
 
-// JetStream deletes a user's oldest message without a trace. The stream keeps one message more than
-// inbox.messages_max, so a backlog above the limit shows a loss. A raised limit would hide that, so the metadata
-// records the earlier limit.
+// A deleted message leaves no trace. The store keeps one message more than inbox.messages_max, so a backlog above the
+// limit shows a loss. A raised limit would hide that, so the metadata records the earlier limit.
+//
+// The server needs tens of milliseconds to find a subject's oldest message in a large store. So the nodes of an
+// embedded store apply the limit themselves, and the server has only a backstop. The server applies the limit on an
+// external NATS, and while the fleet has nodes of release 0.6.0 or earlier.
 const (
-	metaBefore   = "pushfleet.before"
 	beforeFormat = "%d up to %d"
+	// backstop is above every value of inbox.messages_max. An earlier release that changes the limit replaces it.
+	backstop = 200_000
+	// forever in streams.MetaBefore makes earlier releases report a gap for every backlog above the limit.
+	forever = 1 << 63
 )
 
-// CountLimit is how many messages the stream keeps of one user or group.
+// CountLimit is how many messages the store keeps of one user or group. Its JSON is the value of streams.MetaCount.
 type CountLimit struct {
-	Current int64
-	before  int64  // the lowest limit under which a remaining message was stored
-	upto    uint64 // the last message that was stored under an earlier limit
+	ByNodes bool   `json:"-"` // the log may have surplus messages, which readers must skip
+	Current int64  `json:"limit"`
+	Before  int64  `json:"before"` // the lowest limit under which a remaining message was stored
+	Upto    uint64 `json:"upto"`   // the last message that was stored under an earlier limit
+
+	// Only with ByNodes.
+	Raised    surplus.Rule `json:"raised,omitempty"`    // earlier, lower limits, whose surplus stays surplus
+	Inherited surplus.Rule `json:"inherited,omitempty"` // what the server had applied when the nodes took over
+	LoweredAt time.Time    `json:"lowered_at,omitzero"` // by the server's clock
 }
 
 // CountLimitOf reads the limit from the state of the message stream.
 func CountLimitOf(info *jetstream.StreamInfo) CountLimit {
-	l := CountLimit{Current: info.Config.MaxMsgsPerSubject - 1}
-	if _, err := fmt.Sscanf(info.Config.Metadata[metaBefore], beforeFormat, &l.before, &l.upto); err != nil || l.upto < info.State.FirstSeq {
-		l.before, l.upto = l.Current, 0
+	config := info.Config
+	streams.ResetLimits(&config)
+	l := CountLimit{ByNodes: true}
+	if config.MaxMsgsPerSubject != backstop || json.Unmarshal([]byte(config.Metadata[streams.MetaCount]), &l) != nil {
+		l = CountLimit{Current: config.MaxMsgsPerSubject - 1}
+		_, _ = fmt.Sscanf(config.Metadata[streams.MetaBefore], beforeFormat, &l.Before, &l.Upto) // absent until the limit is raised
+	}
+	if l.Upto < max(1, info.State.FirstSeq) {
+		l.Before = l.Current
+		l.Upto = 0
 	}
 	return l
 }
 
-// Exceeded reports whether a backlog of this length after a position may have lost messages.
-func (l CountLimit) Exceeded(after uint64, waiting int64) bool {
-	return waiting > l.Current || after < l.upto && waiting > l.before
+// Rule returns which messages the store keeps, including the one that shows a loss.
+func (l CountLimit) Rule() surplus.Rule {
+	if l.Current < 0 { // the stream is not open yet
+		return nil
+	}
+	return slices.Concat(l.Raised, l.Inherited, surplus.Rule{{Keep: int32(l.Current + 1), Upto: surplus.Always}})
 }
 
-// raiseCountLimit gives a stream a configuration that keeps more messages per user, and records the old limit.
-func (p *Provisioner) raiseCountLimit(ctx context.Context, old *jetstream.StreamInfo, want jetstream.StreamConfig) (info *jetstream.StreamInfo, err error) {
-	was, info := CountLimitOf(old), old
-	for range 2 { // the second time with what was stored meanwhile
-		want.Metadata = streams.WithEntry(want.Metadata, metaBefore, fmt.Sprintf(beforeFormat, min(was.before, was.Current), info.State.LastSeq))
-		info, err = p.replace(ctx, info, want)
-		if err != nil {
-			return nil, err
-		}
+// ServerRule returns the rule whose surplus the server has deleted by itself.
+func (l CountLimit) ServerRule() surplus.Rule {
+	if !l.ByNodes {
+		return l.Rule()
 	}
-	return info, nil
+	return slices.Concat(l.Inherited, surplus.Rule{{Keep: backstop, Upto: surplus.Always}})
+}
+
+// changedTo returns the limit after a change in a stream with this state.
+func (l CountLimit) changedTo(limit int64, info *jetstream.StreamInfo) CountLimit {
+	l.Raised = slices.DeleteFunc(slices.Clone(l.Raised), func(old surplus.Limit) bool {
+		return int64(old.Keep) > limit || old.Upto < info.State.FirstSeq
+	})
+	switch {
+	case limit < l.Current:
+		l.LoweredAt = info.TimeStamp
+	case limit > l.Current:
+		l.Before = min(l.Before, l.Current)
+		l.Upto = info.State.LastSeq
+		l.Raised = append(l.Raised, surplus.Limit{Keep: int32(l.Current + 1), Upto: l.Upto})
+	}
+	l.Current = limit
+	return l
+}
+
+// appliedTo returns a configuration with this limit.
+func (l CountLimit) appliedTo(c jetstream.StreamConfig) jetstream.StreamConfig {
+	c.MaxMsgsPerSubject = l.Current + 1
+	if l.ByNodes {
+		text, _ := json.Marshal(l) // only numbers and a time
+		c.MaxMsgsPerSubject = backstop
+		c.Metadata = streams.WithEntry(c.Metadata, streams.MetaCount, string(text))
+		l.Upto = forever
+	}
+	if l.Upto > 0 {
+		c.Metadata = streams.WithEntry(c.Metadata, streams.MetaBefore, fmt.Sprintf(beforeFormat, min(l.Before, l.Current), l.Upto))
+	}
+	return c
+}
+
+// Exceeded reports whether a backlog of this length after a position may have lost messages.
+func (l CountLimit) Exceeded(after uint64, waiting int64) bool {
+	return waiting > l.Current || after < l.Upto && waiting > l.Before
+}
+
+// updateMessages gives the message stream a configuration and a limit on the count.
+func (p *Provisioner) updateMessages(ctx context.Context, old *jetstream.StreamInfo, want jetstream.StreamConfig, limit int64) (*jetstream.StreamInfo, error) {
+	was := CountLimitOf(old)
+	want.MaxMsgsPerSubject = old.Config.MaxMsgsPerSubject
+	if limit == was.Current {
+		return p.update(ctx, old, want)
+	}
+	want = was.changedTo(limit, old).appliedTo(continuing(old, want))
+	if want.MaxMsgsPerSubject < old.Config.MaxMsgsPerSubject {
+		return p.lowerServerLimit(ctx, old, want)
+	}
+	info, err := p.replace(ctx, old, want)
+	if err != nil || limit < was.Current {
+		return info, err
+	}
+	return p.replace(ctx, info, was.changedTo(limit, info).appliedTo(want)) // the old limit covers what was stored meanwhile
+}
+
+// takeOverCount moves the limit from the server to the nodes, once all of them can apply it. After a failure, the next
+// poll tries again.
+func (p *Provisioner) takeOverCount(ctx context.Context, info *jetstream.StreamInfo) *jetstream.StreamInfo {
+	l := CountLimitOf(info)
+	if l.ByNodes || p.client.External || !p.config.AllApplyCount(ctx) {
+		return info
+	}
+	l.Inherited = l.Rule().Until(info.State.LastSeq)
+	l.Upto = min(l.Upto, info.State.LastSeq+1)
+	l.ByNodes = true
+	changed, err := p.replace(ctx, info, l.appliedTo(info.Config))
+	if err != nil {
+		return info
+	}
+	return changed
 }
 
 // lowerServerLimit gives a stream a configuration with which the server keeps fewer messages per user.
@@ -64,7 +157,7 @@ func (p *Provisioner) lowerServerLimit(ctx context.Context, old *jetstream.Strea
 			return
 		}
 		unsure := want
-		unsure.Metadata = streams.WithEntry(want.Metadata, metaBefore, fmt.Sprintf(beforeFormat, -1, info.State.LastSeq+1))
+		unsure.Metadata = streams.WithEntry(want.Metadata, streams.MetaBefore, fmt.Sprintf(beforeFormat, -1, info.State.LastSeq+1))
 		if !identical(&info.Config, &old.Config) {
 			err = errChanged
 			return

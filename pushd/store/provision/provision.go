@@ -26,6 +26,8 @@ type Config struct {
 	Evicted func()
 	// Generation returns that of the keepers' record. It may be nil.
 	Generation func() uint64
+	// AllApplyCount reports whether all nodes can apply inbox.messages_max themselves; see CountLimit.
+	AllApplyCount func(context.Context) bool
 	// PauseWrites is msglog.Writer.PauseWrites.
 	PauseWrites func(ctx context.Context, change func(context.Context))
 }
@@ -102,7 +104,7 @@ func (p *Provisioner) Reconcile(ctx context.Context, info *jetstream.StreamInfo)
 	if err != nil {
 		return nil, err
 	}
-	return p.adjustRetention(ctx, info), nil
+	return p.adjustRetention(ctx, p.takeOverCount(ctx, info)), nil
 }
 
 // PendingRetention returns why the store does not have the limits that this node tries to set, or nil.

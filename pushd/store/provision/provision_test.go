@@ -28,7 +28,7 @@ func waitForLimits(x *inboxtest.Node, dirs []string, messages, bytes int64) {
 		x.Await("the limits in "+dir, func() bool {
 			var c jetstream.StreamConfig
 			text, err := os.ReadFile(filepath.Join(dir, "together", "jetstream", "$G", "streams", streams.Messages, "meta.inf"))
-			return err == nil && json.Unmarshal(text, &c) == nil && c.MaxMsgsPerSubject == messages+1 && c.MaxBytes == bytes
+			return err == nil && json.Unmarshal(text, &c) == nil && provision.CountLimitOf(&jetstream.StreamInfo{Config: c}).Current == messages && c.MaxBytes == bytes
 		})
 	}
 }

@@ -17,7 +17,7 @@ import (
 )
 
 // Retention holds the limits beyond which the store deletes messages. The message stream has one
-// set of them for the whole fleet, and JetStream enforces a lower limit at once.
+// set of them for the whole fleet, and a lower limit applies at once.
 type Retention struct {
 	messages int64 // per user or group
 	age      time.Duration
@@ -30,7 +30,7 @@ func wantedRetention(k streams.Knobs) Retention {
 
 // RetentionOf returns the limits of the message stream.
 func RetentionOf(info *jetstream.StreamInfo) Retention {
-	return Retention{info.Config.MaxMsgsPerSubject - 1, info.Config.MaxAge, info.Config.MaxBytes}
+	return Retention{CountLimitOf(info).Current, info.Config.MaxAge, info.Config.MaxBytes}
 }
 
 // Authority says how far this node's value of a retention knob may change the shared store.
@@ -163,7 +163,7 @@ func (p *Provisioner) checkLoss(ctx context.Context, info *jetstream.StreamInfo,
 	var surplus, old, large int64
 	var err error
 	if want.messages < have.messages && all > want.messages {
-		surplus, err = p.countSurplus(ctx, want.messages)
+		surplus, err = p.countSurplus(ctx, want.messages, have.messages)
 	}
 	if cutoff := info.TimeStamp.Add(-want.age); err == nil && want.age < have.age && all > 0 && info.State.FirstTime.Before(cutoff) {
 		old, err = p.countOlder(ctx, cutoff, all)
@@ -180,8 +180,8 @@ func (p *Provisioner) checkLoss(ctx context.Context, info *jetstream.StreamInfo,
 	return nil
 }
 
-// countSurplus counts the messages of all users and groups beyond a limit for each.
-func (p *Provisioner) countSurplus(ctx context.Context, limit int64) (surplus int64, err error) {
+// countSurplus counts the messages of all users and groups beyond a limit for each, but within the current limit.
+func (p *Provisioner) countSurplus(ctx context.Context, limit, current int64) (surplus int64, err error) {
 	s, err := p.client.JS.Stream(ctx, streams.Messages)
 	if err != nil {
 		return 0, err
@@ -194,7 +194,7 @@ func (p *Provisioner) countSurplus(ctx context.Context, limit int64) (surplus in
 		delete(info.State.Subjects, blank)
 	}
 	for _, n := range info.State.Subjects {
-		surplus += max(0, int64(n)-limit)
+		surplus += max(0, min(int64(n), current+1)-limit)
 	}
 	return surplus, nil
 }

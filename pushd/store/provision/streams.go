@@ -49,14 +49,15 @@ func (p *Provisioner) configure(ctx context.Context, old *jetstream.StreamInfo, 
 func (p *Provisioner) configureMessages(ctx context.Context, old *jetstream.StreamInfo, r Retention) (*jetstream.StreamInfo, error) {
 	want := p.messagesConfig(r)
 	if old != nil {
-		return p.update(ctx, old, want)
+		return p.updateMessages(ctx, old, want, r.messages)
 	}
 	// A new stream starts above every sequence number of a lost one, so an old position yields a gap.
 	want.FirstSeq = p.client.Shard.FirstPosition(time.Now())
 	if p.client.External {
 		want.Metadata = map[string]string{metaFleet: strings.Join(p.config.Fleet(), " ")}
 	}
-	return p.create(ctx, want)
+	limit := CountLimit{ByNodes: !p.client.External, Current: r.messages, Before: r.messages}
+	return p.create(ctx, limit.appliedTo(want))
 }
 
 func (p *Provisioner) configureSides(ctx context.Context, r Retention) error {
@@ -83,8 +84,7 @@ func (p *Provisioner) configureSides(ctx context.Context, r Retention) error {
 func (p *Provisioner) messagesConfig(r Retention) jetstream.StreamConfig {
 	return jetstream.StreamConfig{
 		Name: streams.Messages, Subjects: streams.MessageSubjects(), Storage: jetstream.FileStorage, Replicas: p.client.Replicas,
-		MaxMsgsPerSubject: r.messages + 1, // the extra message shows that older ones are missing
-		MaxAge:            r.age, MaxBytes: r.bytes, AllowDirect: true, Duplicates: dedupWindow, SubjectTransform: streams.PausedTransform()}
+		MaxAge: r.age, MaxBytes: r.bytes, AllowDirect: true, Duplicates: dedupWindow, SubjectTransform: streams.PausedTransform()}
 }
 
 // sideConfigs describes the streams of ack cursors and durable subscriptions.
@@ -124,18 +124,21 @@ func (p *Provisioner) replace(ctx context.Context, old *jetstream.StreamInfo, c 
 	})
 }
 
-// update changes the configuration of a stream if it differs. It never removes replicas.
+// update changes the configuration of a stream if it differs.
 func (p *Provisioner) update(ctx context.Context, old *jetstream.StreamInfo, want jetstream.StreamConfig) (*jetstream.StreamInfo, error) {
-	want.FirstSeq, want.Metadata, want.Replicas = old.Config.FirstSeq, maps.Clone(old.Config.Metadata), max(want.Replicas, old.Config.Replicas)
-	switch {
-	case sameConfig(&old.Config, &want):
+	want = continuing(old, want)
+	if sameConfig(&old.Config, &want) {
 		return old, nil
-	case want.MaxMsgsPerSubject > old.Config.MaxMsgsPerSubject:
-		return p.raiseCountLimit(ctx, old, want)
-	case want.MaxMsgsPerSubject < old.Config.MaxMsgsPerSubject && want.Name == streams.Messages:
-		return p.lowerServerLimit(ctx, old, want)
 	}
 	return p.replace(ctx, old, want)
+}
+
+// continuing adds to a configuration what an existing stream must keep. It never removes replicas.
+func continuing(old *jetstream.StreamInfo, want jetstream.StreamConfig) jetstream.StreamConfig {
+	want.FirstSeq = old.Config.FirstSeq
+	want.Metadata = maps.Clone(old.Config.Metadata)
+	want.Replicas = max(want.Replicas, old.Config.Replicas)
+	return want
 }
 
 func sameConfig(a, b *jetstream.StreamConfig) bool {

@@ -127,23 +127,32 @@ func (b *batch) join(next *batch) {
 	b.records, b.upto, b.newest = append(b.records, next.records...), next.upto, max(b.newest, next.newest)
 }
 
-// find returns the messages of a subject as a block.
-func (b *batch) find(hash uint32, subject string) *block {
-	found := &block{subject: subject, loaded: b.records}
+// find returns the newest messages of a subject as a block, up to the first that is not wanted.
+func (b *batch) find(hash uint32, subject string, wanted func(seq uint64) bool) *block {
+	var keys []uint64
 	for i := 0; ; i++ {
-		skipped := bytes.IndexByte(b.tags[i:], byte(hash))
+		skipped := bytes.IndexByte(b.tags[i:], byte(hash)) // much faster than a search from the end
 		if skipped < 0 {
-			return found
+			break
 		}
 		i += skipped
-		key := b.keys[i]
-		if uint32(key>>32) != hash {
-			continue
-		}
-		if seq, name, body := b.record(key); string(name) == subject {
-			found.entries = append(found.entries, entry{seq, int64(uint32(key)) + recordHead + int64(len(name)), int64(len(body))})
+		if uint32(b.keys[i]>>32) == hash {
+			keys = append(keys, b.keys[i])
 		}
 	}
+	found := &block{subject: subject, loaded: b.records}
+	for _, key := range slices.Backward(keys) {
+		seq, name, body := b.record(key)
+		if string(name) != subject {
+			continue
+		}
+		if !wanted(seq) {
+			break
+		}
+		found.entries = append(found.entries, entry{seq, int64(uint32(key)) + recordHead + int64(len(name)), int64(len(body))})
+	}
+	slices.Reverse(found.entries)
+	return found
 }
 
 // addSegment appends the messages of a segment that continues the batch. file is the segment's content.

@@ -31,6 +31,7 @@ type builder struct {
 	loaded    bool
 	lacksRoom bool
 	compacted compaction
+	saved     *Cleaned // in the label
 }
 
 // Run keeps the files up to date until ctx is done.
@@ -43,6 +44,7 @@ func (c *Copy) Run(ctx context.Context) {
 		c.writing.Lock()
 		again, err := b.step(ctx)
 		c.writing.Unlock()
+		c.failing.Store(err != nil || b.lacksRoom)
 		if err != nil && ctx.Err() == nil {
 			c.report("the read copy of the store cannot be written, so returning users wait longer: %v", err)
 			streams.Sleep(ctx, retryAfter)
@@ -64,7 +66,13 @@ func (c *Copy) Run(ctx context.Context) {
 	c.closed = true
 }
 
-func (c *Copy) report(format string, args ...any) { c.status.Store(new(fmt.Sprintf(format, args...))) }
+func (c *Copy) report(format string, args ...any) {
+	if !c.isLarge(c.log.Info()) {
+		c.status.Store(nil)
+		return
+	}
+	c.status.Store(new(fmt.Sprintf(format, args...)))
+}
 
 // step copies at most one segment from the log. again says that more work is waiting.
 func (b *builder) step(ctx context.Context) (again bool, err error) {
@@ -78,12 +86,12 @@ func (b *builder) step(ctx context.Context) (again bool, err error) {
 	b.expire(info)
 	missing := b.missingRoom(info)
 	b.lacksRoom = missing > 0
-	if b.lacksRoom && b.isNeeded(info) {
+	if b.lacksRoom {
 		b.report("the disk is too small for the read copy of the store, so returning users wait longer: free %s, or lower inbox.bytes_max", units.Bytes(missing))
 		return false, b.remove()
 	}
-	b.tail.setActive(b.isNeeded(info))
-	if err := b.writeTail(); err != nil {
+	b.tail.setActive(true)
+	if err := errors.Join(b.writeTail(), b.saveCleaned()); err != nil {
 		return false, err
 	}
 	lacking := b.lackingBytes(info)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/pushfleet/pushfleet/pushd/store/provision"
 	"github.com/pushfleet/pushfleet/pushd/store/surplus"
 )
 
@@ -32,7 +33,39 @@ func (b *builder) isWasteful(info *jetstream.StreamInfo) bool {
 
 // deletedRule returns a rule whose surplus the log no longer has.
 func (c *Copy) deletedRule(info *jetstream.StreamInfo) surplus.Rule {
-	return surplus.Rule{{Keep: int32(keptOf(info)), Upto: surplus.Always}}
+	rule := provision.CountLimitOf(info).ServerRule()
+	if cleaned := c.cleaned.Load(); cleaned != nil && cleaned.Identity == identityOf(info) {
+		rule = append(rule, cleaned.Rule...)
+	}
+	return rule
+}
+
+// Cleaned says that a log no longer has the surplus of a rule. It only saves work: if it is lost, the cleaner repeats
+// its deletions, and the compaction waits for that.
+type Cleaned struct {
+	Identity uint64       `json:"identity"`
+	Rule     surplus.Rule `json:"rule"`
+}
+
+// CleanedOf returns the Cleaned for a log that has lost all its surplus up to a position.
+func CleanedOf(info *jetstream.StreamInfo, upto uint64) Cleaned {
+	return Cleaned{identityOf(info), provision.CountLimitOf(info).Rule().Until(upto)}
+}
+
+// NoteCleaned lets the copy drop the messages that the cleaner has deleted. It does not wait.
+func (c *Copy) NoteCleaned(cleaned Cleaned) {
+	c.cleaned.Store(&cleaned)
+	c.Wake()
+}
+
+// saveCleaned keeps the label up to date for the next process.
+func (b *builder) saveCleaned() error {
+	cleaned := b.cleaned.Load()
+	if cleaned == b.saved || len(b.contents.segments) == 0 {
+		return nil
+	}
+	b.saved = cleaned
+	return b.writeLabel(b.contents.identity)
 }
 
 // compact writes the segments again that have lost a sixteenth of their size, and joins small neighbors.

@@ -1,8 +1,10 @@
 package readcopy
 
 import (
+	"bytes"
 	"cmp"
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -24,14 +26,16 @@ import (
 const (
 	segmentSuffix = ".segment"
 	labelFile     = "label"
-	labelFormat   = "version 1 identity %x erased %d\n"
+	labelFormat   = "version 1 identity %x erased %d\n" // followed by Cleaned as JSON
 )
 
 func (c *Copy) writeLabel(identity uint64) error {
 	if err := os.Mkdir(c.config.Dir, 0o700); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return durable.WriteFile(filepath.Join(c.config.Dir, labelFile), fmt.Appendf(nil, labelFormat, identity, c.config.Erased), 0o600)
+	cleaned, _ := json.Marshal(c.cleaned.Load()) // only numbers
+	label := append(fmt.Appendf(nil, labelFormat, identity, c.config.Erased), cleaned...)
+	return durable.WriteFile(filepath.Join(c.config.Dir, labelFile), label, 0o600)
 }
 
 // load opens the files of an earlier process if they match the log, and deletes them otherwise. After an error, which
@@ -53,6 +57,11 @@ func (c *Copy) load(ctx context.Context, info *jetstream.StreamInfo) error {
 	c.openSegments(&found)
 	same, err := c.sharesHistory(ctx, &found)
 	if err == nil && same {
+		var cleaned Cleaned
+		_, text, _ := bytes.Cut(label, []byte("\n"))
+		if json.Unmarshal(text, &cleaned) == nil {
+			c.cleaned.CompareAndSwap(nil, &cleaned)
+		}
 		c.replace(found)
 		return nil
 	}
@@ -169,6 +178,7 @@ func (c *Copy) removeFile(path string) {
 // remove deletes the whole copy.
 func (c *Copy) remove() error {
 	c.tail.reset()
+	c.cleaned.Store(nil)
 	c.release()
 	c.stale.Store(false)
 	err := os.RemoveAll(c.config.Dir)

@@ -15,7 +15,6 @@ import (
 	"context"
 	"hash/fnv"
 	"maps"
-	"math"
 	"slices"
 	"strings"
 	"sync"
@@ -26,10 +25,12 @@ import (
 
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/msglog"
+	"github.com/pushfleet/pushfleet/pushd/store/provision"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
+	"github.com/pushfleet/pushfleet/pushd/store/surplus"
 )
 
-// segmentBytes is the usual size of a segment. A smaller log needs no copy.
+// segmentBytes is the usual size of a segment.
 const segmentBytes = 16 << 20
 
 // Config is the input of New.
@@ -54,10 +55,12 @@ type Copy struct {
 	config     Config
 	storeNodes func() []string
 
-	tail   tail
-	wake   chan struct{}
-	stale  atomic.Bool            // the files must be deleted
-	status atomic.Pointer[string] // see Problem
+	tail    tail
+	wake    chan struct{}
+	stale   atomic.Bool             // the files must be deleted
+	status  atomic.Pointer[string]  // see Problem
+	failing atomic.Bool             // the files cannot be written
+	cleaned atomic.Pointer[Cleaned] // may be nil
 
 	writing  sync.Mutex // held while files change; guards the next two fields
 	closed   bool       // the files may belong to another Copy now
@@ -114,9 +117,12 @@ func New(client *streams.Client, log *msglog.Log, config Config, storeNodes func
 }
 
 // identityOf changes when a stream may have lost or changed old messages in another way than by its limits, as after
-// a restore or damage, and when it begins to keep more of them. It is never 0.
+// a restore or damage, and when the server begins to keep more of them. It is never 0.
 func identityOf(info *jetstream.StreamInfo) uint64 {
 	passing := []string{streams.MetaPaused, streams.MetaCancelling, streams.MetaLimits}
+	if provision.CountLimitOf(info).ByNodes {
+		passing = append(passing, streams.MetaCount, streams.MetaBefore)
+	}
 	h := fnv.New64a()
 	for _, key := range slices.Sorted(maps.Keys(info.Config.Metadata)) {
 		if strings.HasPrefix(key, "pushfleet.") && !slices.Contains(passing, key) {
@@ -126,15 +132,8 @@ func identityOf(info *jetstream.StreamInfo) uint64 {
 	return max(1, h.Sum64()^info.Config.FirstSeq)
 }
 
-// keptOf returns how many messages the log keeps of each subject.
-func keptOf(info *jetstream.StreamInfo) int {
-	if info.Config.MaxMsgsPerSubject <= 0 {
-		return math.MaxInt32
-	}
-	return int(info.Config.MaxMsgsPerSubject)
-}
-
-func (c *Copy) isNeeded(info *jetstream.StreamInfo) bool {
+// isLarge reports whether returning users would notice a missing copy.
+func (c *Copy) isLarge(info *jetstream.StreamInfo) bool {
 	return info.State.Bytes > uint64(c.config.SegmentBytes)
 }
 
@@ -144,7 +143,19 @@ type Query struct {
 	After   uint64
 	// Count and Bytes limit Result.Messages. The last message may exceed Bytes.
 	Count, Bytes int
+	Kind         Kind
 }
+
+// Kind says what a Query returns.
+type Kind uint8
+
+// The kinds of queries.
+const (
+	Messages  Kind = iota // those that the store keeps
+	Positions             // the same, but only Message.Seq may be set
+	// Erasable is like Positions, with the surplus that the log may still have. It also answers for a hidden subject.
+	Erasable
+)
 
 // Result is the response to a Query. It is zero if the copy cannot answer.
 type Result struct {
@@ -159,12 +170,7 @@ type Result struct {
 type request struct {
 	Query
 	identity uint64
-	keep     int // the log has no more messages of a subject
-}
-
-func (c *Copy) requestFor(q Query, info *jetstream.StreamInfo, identity uint64) request {
-	q.After = max(q.After, max(1, info.State.FirstSeq)-1)
-	return request{Query: q, identity: identity, keep: keptOf(info)}
+	rule     surplus.Rule
 }
 
 // answer reads from this node's files.
@@ -173,8 +179,11 @@ func (c *Copy) answer(r *request) Result {
 	defer c.mu.RUnlock()
 	have := &c.contents
 	head, complete := c.tail.head(have.upto)
-	if have.identity != r.identity || r.After > head.upto || c.isHidden(r.Subject) || c.stale.Load() {
+	if have.identity != r.identity || r.After > head.upto || r.Kind != Erasable && c.isHidden(r.Subject) || c.stale.Load() {
 		return Result{}
+	}
+	if r.Kind == Erasable {
+		r.rule = c.deletedRule(c.log.Info())
 	}
 	result, err := have.read(r, &head)
 	result.Complete = complete
@@ -188,11 +197,12 @@ func (c *Copy) answer(r *request) Result {
 // read takes the messages from the segments, and from the batch that follows them.
 func (c *contents) read(r *request, head *batch) (Result, error) {
 	after, hash := max(r.After, c.first-1), hashOf(r.Subject)
-	blocks := []*block{head.find(hash, r.Subject)} // the newest first
-	blocks[0].trim(after, r.keep)
+	var counter surplus.Counter
+	wanted := func(seq uint64) bool { return seq > after && counter.Keeps(r.rule, seq) }
+	blocks := []*block{head.find(hash, r.Subject, wanted)} // the newest first
 	found := len(blocks[0].entries)
 	for _, s := range slices.Backward(c.segments) {
-		if s.upto <= after || found == r.keep {
+		if s.upto <= after || counter.Full() {
 			break
 		}
 		if s.upto > c.upto {
@@ -203,7 +213,7 @@ func (c *contents) read(r *request, head *batch) (Result, error) {
 			return Result{}, err
 		}
 		if b != nil {
-			b.trim(after, r.keep-found)
+			b.trim(wanted)
 			blocks, found = append(blocks, b), found+len(b.entries)
 		}
 	}
@@ -213,7 +223,11 @@ func (c *contents) read(r *request, head *batch) (Result, error) {
 			if len(result.Messages) >= r.Count || bytes >= r.Bytes {
 				return result, nil
 			}
-			m, err := b.message(e)
+			m := store.Message{Seq: e.seq}
+			var err error
+			if r.Kind == Messages {
+				m, err = b.message(e)
+			}
 			if err != nil {
 				return Result{}, err
 			}

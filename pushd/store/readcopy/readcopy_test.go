@@ -341,6 +341,8 @@ func TestDisplacedMessagesLeaveTheFiles(t *testing.T) {
 		w.write(100)
 	}
 	w.awaitCopy()
+	w.node.Await("a pass of the cleaner", func() bool { return w.node.Cleaner.Clean(t.Context()) == nil })
+	w.node.Await("a small log", func() bool { return w.node.Log.Info().State.Msgs <= 11*users+1 })
 	w.node.Await("a small copy", func() bool { return len(w.files()) <= 2*int(w.node.Log.Info().State.Bytes)+3*segmentBytes })
 	w.compare("compacted")
 }
@@ -387,4 +389,21 @@ func TestCopyIsIncompleteAfterAHole(t *testing.T) {
 	if complete() {
 		t.Error("readers would not count the newer messages")
 	}
+}
+
+func TestErasureDeletesByPosition(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1)
+	w.write(300)
+	w.awaitCopy()
+	deletions, err := w.gateway.Client.Conn.SubscribeSync("$JS.API.STREAM.MSG.DELETE." + streams.Messages)
+	if err != nil {
+		t.Fatal(err)
+	}
+	w.node.Forget(name(3), false)
+	done, err := w.gateway.Maintenance.Erase(t.Context(), name(3), maintenance.Recipients{})
+	if n, _, _ := deletions.Pending(); err != nil || n == 0 || uint64(n) != done.Messages {
+		t.Errorf("%d of %d messages were deleted by position: %v", n, done.Messages, err)
+	}
+	w.compare("erased")
 }

@@ -3,15 +3,19 @@ package readcopy
 import (
 	"context"
 	"encoding/binary"
+	"math"
 	"math/rand/v2"
 
 	"github.com/nats-io/nats.go"
 
+	"github.com/pushfleet/pushfleet/pushd/store/provision"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
+	"github.com/pushfleet/pushfleet/pushd/store/surplus"
 )
 
 // A node without a replica sends each request to a store node. Release 0.5.0 does not respond. Requests and results
-// consist of the fields of their types, as varints and as bytes with a length.
+// consist of the fields of their types, as varints and as bytes with a length. Release 0.6.0 neither sends nor reads
+// the fields after the subject.
 const (
 	subjectPrefix = "push.c1."
 	servers       = 4 // goroutines, because each may wait for the disk
@@ -24,12 +28,14 @@ func subjectOf(node string) string {
 // Read returns a Result for each query.
 func (c *Copy) Read(ctx context.Context, queries ...Query) []Result {
 	info, results := c.log.Info(), make([]Result, len(queries))
-	if !c.isNeeded(info) || c.client.External {
+	if c.client.External || len(queries) == 0 {
 		return results
 	}
 	identity, requests := identityOf(info), make([]request, len(queries))
+	rule := provision.CountLimitOf(info).Rule()
 	for i, q := range queries {
-		requests[i] = c.requestFor(q, info, identity)
+		q.After = max(q.After, max(1, info.State.FirstSeq)-1)
+		requests[i] = request{Query: q, identity: identity, rule: rule}
 	}
 	if c.config.Dir == "" {
 		c.ask(ctx, requests, results)
@@ -87,13 +93,31 @@ func appendUints(dst []byte, numbers ...uint64) []byte {
 }
 
 func (r *request) encode() []byte {
-	return appendBytes(appendUints(nil, r.identity, r.After, uint64(r.keep), uint64(r.Count), uint64(r.Bytes)), r.Subject)
+	body := appendUints(nil, r.identity, r.After, uint64(r.rule.KeepAt(surplus.Always)), uint64(r.Count), uint64(r.Bytes))
+	body = appendUints(appendBytes(body, r.Subject), uint64(r.Kind))
+	for _, l := range r.rule {
+		body = appendUints(body, uint64(l.Keep), l.Upto)
+	}
+	return body
 }
 
 func decodeRequest(body []byte) (r request, ok bool) {
 	d := decoder{rest: body}
-	size := func() int { return int(min(d.uint(), 1<<31-1)) }
-	r.identity, r.After, r.keep, r.Count, r.Bytes, r.Subject = d.uint(), d.uint(), size(), size(), size(), string(d.bytes())
+	size := func() int32 { return int32(min(d.uint(), math.MaxInt32)) }
+	r.identity = d.uint()
+	r.After = d.uint()
+	keep := size()
+	r.Count = int(size())
+	r.Bytes = int(size())
+	r.Subject = string(d.bytes())
+	if len(d.rest) == 0 {
+		r.rule = surplus.Rule{{Keep: keep, Upto: surplus.Always}}
+		return r, !d.failed
+	}
+	r.Kind = Kind(d.uint())
+	for len(d.rest) > 0 {
+		r.rule = append(r.rule, surplus.Limit{Keep: size(), Upto: d.uint()})
+	}
 	return r, !d.failed
 }
 

@@ -5,11 +5,35 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushfleet/pushfleet/pushd/store/provision"
 	"github.com/pushfleet/pushfleet/pushd/store/surplus"
 )
 
 // ErrBehind means that the copy does not have all requested positions yet.
 var ErrBehind = errors.New("the read copy is behind the log")
+
+// ErrNoCopy means that the node has no replica, or cannot write its copy.
+var ErrNoCopy = errors.New("this node has no read copy")
+
+// Surplus returns the messages that are beyond inbox.messages_max in the log up to a position. With skipCleaned, it
+// omits those that are known to be deleted. It reads all files of the copy.
+func (c *Copy) Surplus(ctx context.Context, info *jetstream.StreamInfo, upto uint64, skipCleaned bool) (surplus.List, error) {
+	if c.config.Dir == "" || c.failing.Load() {
+		return nil, ErrNoCopy
+	}
+	var deleted surplus.Rule
+	if skipCleaned {
+		deleted = c.deletedRule(info)
+	}
+	search := surplus.NewSearch(provision.CountLimitOf(info).Rule(), deleted)
+	if err := c.walk(ctx, identityOf(info), upto, search); err != nil {
+		c.Wake()
+		return nil, err
+	}
+	return search.Result(), nil
+}
 
 // walk gives a search all messages up to a position, the newest first. Segments may be replaced meanwhile.
 func (c *Copy) walk(ctx context.Context, identity, upto uint64, search *surplus.Search) error {

@@ -212,11 +212,13 @@ func (b *block) readDirectory() error {
 	return nil
 }
 
-// trim keeps at most the newest n entries after a position.
-func (b *block) trim(after uint64, n int) {
-	b.entries = b.entries[max(0, len(b.entries)-n):]
-	for len(b.entries) > 0 && b.entries[0].seq <= after {
-		b.entries = b.entries[1:]
+// trim keeps the newest entries, up to the first that is not wanted.
+func (b *block) trim(wanted func(seq uint64) bool) {
+	for i, e := range slices.Backward(b.entries) {
+		if !wanted(e.seq) {
+			b.entries = b.entries[i+1:]
+			return
+		}
 	}
 }
 

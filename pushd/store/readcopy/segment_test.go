@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -35,7 +36,7 @@ func contentsOf(t testing.TB, file []byte) (*contents, error) {
 }
 
 func texts(c *contents, subject string) (all string, err error) {
-	result, err := c.read(&request{Query: Query{Subject: subject, Count: 10, Bytes: 100}, keep: 10}, newBatch(c.upto))
+	result, err := c.read(&request{Query: Query{Subject: subject, Count: 10, Bytes: 100}}, newBatch(c.upto))
 	for _, m := range result.Messages {
 		all += string(m.Data)
 	}
@@ -85,7 +86,7 @@ func FuzzSegment(f *testing.F) {
 			}
 		}
 		if r, ok := decodeRequest(file); ok {
-			if again, _ := decodeRequest(r.encode()); again != r {
+			if again, _ := decodeRequest(r.encode()); !reflect.DeepEqual(again, r) {
 				t.Errorf("got %+v, want %+v", again, r)
 			}
 		}

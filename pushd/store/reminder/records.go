@@ -48,9 +48,10 @@ func Put(ctx context.Context, client *streams.Client, reminders []store.Reminder
 
 // Records implements Store on JetStream. Its methods may be called from any goroutine.
 type Records struct {
-	client  *streams.Client
-	cursors *acks.Table
-	belongs func(user string) bool
+	client        *streams.Client
+	cursors       *acks.Table
+	belongs       func(user string) bool
+	surplusBefore func(ctx context.Context, users []string) (map[string]uint64, error)
 
 	mu      sync.Mutex
 	queued  additions
@@ -65,8 +66,9 @@ type additions struct {
 }
 
 // NewRecords returns the reminders of a shard. belongs is false for a user who has moved to another shard.
-func NewRecords(client *streams.Client, cursors *acks.Table, belongs func(user string) bool) *Records {
-	return &Records{client: client, cursors: cursors, belongs: belongs}
+// surplusBefore is backlog.Reader.SurplusBefore.
+func NewRecords(client *streams.Client, cursors *acks.Table, belongs func(user string) bool, surplusBefore func(context.Context, []string) (map[string]uint64, error)) *Records {
+	return &Records{client: client, cursors: cursors, belongs: belongs, surplusBefore: surplusBefore}
 }
 
 // Add stores a reminder, and calls done from another goroutine within inbox.timeout.
@@ -177,7 +179,24 @@ func (s *Records) Unacknowledged(ctx context.Context, due []store.Reminder) ([]*
 			messages[i] = nil
 		}
 	}
-	return messages, nil
+	return messages, s.dropSurplus(ctx, messages)
+}
+
+// dropSurplus sets the messages to nil that are beyond inbox.messages_max.
+func (s *Records) dropSurplus(ctx context.Context, messages []*store.Message) error {
+	var users []string
+	for _, m := range messages {
+		if m != nil {
+			users = append(users, string(m.To))
+		}
+	}
+	before, err := s.surplusBefore(ctx, users)
+	for i, m := range messages {
+		if m != nil && m.Seq < before[string(m.To)] {
+			messages[i] = nil
+		}
+	}
+	return err
 }
 
 // Unacknowledged reads readBatch messages at a time, until it holds batchBytes.

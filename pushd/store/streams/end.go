@@ -2,15 +2,8 @@ package streams
 
 import (
 	"context"
-	"errors"
 
 	"github.com/nats-io/nats.go/jetstream"
-)
-
-// The server's answers to the deletion of a record that does not exist.
-const (
-	codeSequenceNotFound jetstream.ErrorCode = 10043
-	codeDeleteFailed     jetstream.ErrorCode = 10057
 )
 
 // StreamUpto is LeaderStream for a caller that takes an end before the position seq as a loss.
@@ -32,13 +25,9 @@ func (c *Client) StreamUpto(ctx context.Context, stream string, seq uint64) (jet
 // It deletes position 0, which never exists. That request passes through the stream's Raft log like a write, but
 // uses no position, so it cannot hide a loss.
 func (c *Client) AwaitApplied(ctx context.Context, stream string) error {
-	m, err := c.Conn.RequestWithContext(ctx, "$JS.API.STREAM.MSG.DELETE."+stream, []byte(`{"seq":0,"no_erase":true}`))
+	m, err := c.Conn.RequestWithContext(ctx, deletePrefix+stream, deletionOf(0))
 	if err != nil {
 		return err
 	}
-	err = refusalOf(m)
-	if refusal, ok := errors.AsType[*jetstream.APIError](err); ok && (refusal.ErrorCode == codeDeleteFailed || refusal.ErrorCode == codeSequenceNotFound) {
-		return nil
-	}
-	return err
+	return deletionError(m)
 }

@@ -63,6 +63,27 @@ func (c *Client) GetManyFromLeader(ctx context.Context, stream string, queries [
 	})
 }
 
+// CountMessages returns how many messages the log has of each subject. The server loads no block for that.
+func (c *Client) CountMessages(ctx context.Context, subjects ...string) ([]uint64, error) {
+	queries, counts := make([][]byte, len(subjects)), make([]uint64, len(subjects))
+	for i, subject := range subjects {
+		queries[i] = fmt.Appendf(nil, `{"subjects_filter":%q}`, subject)
+	}
+	err := c.pipeline(ctx, leaderWindow, requestsTo("$JS.API.STREAM.INFO."+Messages, queries), func(i int, m *nats.Msg) error {
+		var response struct {
+			Error *jetstream.APIError
+			State struct{ Subjects map[string]uint64 }
+		}
+		err := json.Unmarshal(m.Data, &response)
+		if response.Error != nil {
+			return response.Error
+		}
+		counts[i] = response.State.Subjects[subjects[i]]
+		return err
+	})
+	return counts, err
+}
+
 func parseLeaderResponse(m *nats.Msg) ([]byte, uint64, error) {
 	var response struct {
 		Error   *jetstream.APIError

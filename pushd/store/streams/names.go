@@ -31,6 +31,12 @@ const (
 // MessageSubjects returns the subjects of the message stream while it is not paused.
 func MessageSubjects() []string { return []string{UserPrefix + "*", GroupPrefix + "*"} }
 
+// The metadata of the message stream that records inbox.messages_max; see provision.CountLimit.
+const (
+	MetaCount  = "pushfleet.count"
+	MetaBefore = "pushfleet.before"
+)
+
 // Blank is a name that AppendName never writes. Its records mean nothing.
 const Blank = "="
 

@@ -34,6 +34,26 @@ func (r Rule) KeepAt(seq uint64) int32 {
 	return keep
 }
 
+// Until returns the rule as it applies to a log that ends at a position.
+func (r Rule) Until(end uint64) Rule {
+	until := slices.Clone(r)
+	for i := range until {
+		until[i].Upto = min(until[i].Upto, end)
+	}
+	return until
+}
+
+// Kept returns those of a subject's ascending positions that the rule keeps.
+func (r Rule) Kept(positions []uint64) []uint64 {
+	var c Counter
+	for i, seq := range slices.Backward(positions) {
+		if !c.Keeps(r, seq) {
+			return positions[i+1:]
+		}
+	}
+	return positions
+}
+
 // Counter follows the messages of one subject from the newest to the oldest. The zero value has seen none.
 type Counter struct {
 	used int32 // math.MaxInt32 minus the number of older messages that can still be kept

@@ -71,12 +71,14 @@ func (r *Manager) storeProblems() (all []pushdapi.Problem) {
 		add(pushdapi.ProblemSyncUnsafe, "with --inbox-sync %s, a power failure of one host can lose confirmed messages and leave its replica inconsistent: remove that setting, and restart the node", r.c.Node.InboxSync())
 	}
 	if b != nil && b.Ready() && r.hasReplica() && r.c.Node.Fleet.NATS == "" {
-		if text := memoryShortage(&b.Log.Info().State, r.c.Node.MemoryLimit); text != "" {
+		if text := memoryShortage(b.Sizes(), r.c.Node.MemoryLimit); text != "" {
 			add(pushdapi.ProblemStoreMemoryLow, "%s", text)
 		}
 	}
-	if b != nil && b.Copy.Problem() != "" {
-		add("store_slow", "%s", b.Copy.Problem())
+	if b != nil {
+		if text := cmp.Or(b.Cleaner.Problem(), b.Copy.Problem()); text != "" {
+			add("store_slow", "%s", text)
+		}
 	}
 	if b != nil && b.Provisioner.PendingRetention() != nil {
 		add(pushdapi.ProblemRetention, "the store keeps its previous limits: %v", b.Provisioner.PendingRetention())

@@ -1,0 +1,182 @@
+// Package cleaner deletes the messages that are beyond inbox.messages_max, by position and in the order of the log.
+//
+// Readers skip these messages anyway, so cleaning only frees space. The node of the stream's leader does it. A pass
+// needs no state from an earlier one, can stop anywhere, and can overlap with the pass of another node.
+package cleaner
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"sync/atomic"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/pushd/store/msglog"
+	"github.com/pushfleet/pushfleet/pushd/store/provision"
+	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
+	"github.com/pushfleet/pushfleet/pushd/store/surplus"
+)
+
+const (
+	// loweredWait is how long the surplus of a lower limit stays. A node that has not polled that limit yet would
+	// report no gap for it.
+	loweredWait = 4 * streams.PollInterval
+	// copyWait is how long a pass waits for the read copy before it reads the log.
+	copyWait = time.Minute
+	// recordOverhead is about what the log stores beside a message's subject and data.
+	recordOverhead = 100
+)
+
+var errInterrupted = errors.New("the store was paused, replaced or reconnected")
+
+// Cleaner cleans one shard while Run runs. Its methods may be called from any goroutine.
+type Cleaner struct {
+	client *streams.Client
+	log    *msglog.Log
+	copy   *readcopy.Copy
+	wake   chan struct{}
+
+	written atomic.Int64 // bytes that no pass has searched
+	found   atomic.Int64 // bytes of surplus that a pass has found, and not deleted yet
+	percent atomic.Int64 // the surplus that the last search found, relative to the bytes written before it
+	leading atomic.Bool
+}
+
+// New returns a Cleaner.
+func New(client *streams.Client, log *msglog.Log, readCopy *readcopy.Copy) *Cleaner {
+	return &Cleaner{client: client, log: log, copy: readCopy, wake: make(chan struct{}, 1)}
+}
+
+// Wake must be called after each poll of the log's state. It does not wait.
+func (c *Cleaner) Wake() {
+	select {
+	case c.wake <- struct{}{}:
+	default:
+	}
+}
+
+// NoteMessage counts a new message of the log, so that a burst need not wait for the next poll.
+func (c *Cleaner) NoteMessage(size int) {
+	written := c.written.Add(int64(size + recordOverhead))
+	if c.leading.Load() && written >= spaceOf(c.log.Info()).passBytes() {
+		c.Wake()
+	}
+}
+
+// Problem says that the surplus may soon push other messages out of the store, or returns "".
+func (c *Cleaner) Problem() string {
+	s := spaceOf(c.log.Info())
+	estimate := min(s.used, c.found.Load()+c.written.Load()/100*c.percent.Load())
+	if !c.leading.Load() || !s.isThreatenedBy(estimate) {
+		return ""
+	}
+	return fmt.Sprintf("about %s of messages beyond inbox.messages_max are not deleted yet, and push out other users' messages once the store is full: "+
+		"store fewer messages for the busiest users and groups, or raise inbox.bytes_max", units.Bytes(estimate))
+}
+
+// Run cleans whenever this node leads, until ctx is done. Only a node with a replica may call it.
+func (c *Cleaner) Run(ctx context.Context) {
+	var lastPass time.Time
+	var lastLimit int64 // 0 if a pass is owed
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-c.wake:
+		}
+		info := c.log.Info()
+		limit := provision.CountLimitOf(info)
+		c.leading.Store(limit.ByNodes && c.leads(info))
+		if !c.leading.Load() {
+			lastLimit = 0
+			c.written.Store(0)
+			continue
+		}
+		if limit.Current == lastLimit && !spaceOf(info).isDue(c.written.Load(), time.Since(lastPass)) {
+			continue
+		}
+		if err := c.Clean(ctx); err != nil {
+			c.client.Log.Debug("inbox: the deletion of surplus messages is postponed", "err", err)
+			lastLimit = 0
+			c.percent.Store(100)
+			streams.Sleep(ctx, streams.RetryDelay)
+			continue
+		}
+		lastPass = time.Now()
+		lastLimit = limit.Current
+	}
+}
+
+func (c *Cleaner) leads(info *jetstream.StreamInfo) bool {
+	return info.Config.Replicas <= 1 || info.Cluster != nil && info.Cluster.Leader == c.client.Conn.ConnectedServerName()
+}
+
+// Clean makes one pass over the messages that the node has read.
+func (c *Cleaner) Clean(ctx context.Context) error {
+	began, reconnects := c.log.Began(), c.client.Conn.Stats().Reconnects
+	written, upto := c.written.Load(), c.log.Last()
+	info, err := c.checkLog(ctx, upto)
+	if err != nil {
+		return err
+	}
+	found, err := c.search(ctx, info, upto)
+	if err != nil {
+		return err
+	}
+	c.found.Store(found.Bytes())
+	c.percent.Store(min(100, 100*found.Bytes()/max(1, written)))
+	c.written.Add(-written)
+	for len(found) > 0 {
+		if !c.log.Ready() || c.log.Began() != began || c.client.Conn.Stats().Reconnects != reconnects { // the positions may be used again
+			return errInterrupted
+		}
+		rest := found.Between(max(1, c.log.Info().State.FirstSeq)-1, math.MaxInt64)
+		rest, err = c.client.DeleteSome(ctx, &info.State, rest)
+		if err != nil {
+			return err
+		}
+		c.found.Add(-found[:len(found)-len(rest)].Bytes())
+		found = rest
+	}
+	return c.announce(readcopy.CleanedOf(info, upto))
+}
+
+// checkLog returns the leader's state, if the log may be cleaned up to a position. The limit in that state is newer than
+// all those messages, so it cannot delete what a higher limit keeps.
+func (c *Cleaner) checkLog(ctx context.Context, upto uint64) (*jetstream.StreamInfo, error) {
+	common, err := c.log.CommonHistory(ctx, upto)
+	if err != nil {
+		return nil, err
+	}
+	info, err := c.client.LeaderInfo(ctx, streams.Messages)
+	if err != nil {
+		return nil, err
+	}
+	limit := provision.CountLimitOf(info)
+	if common < upto || !c.log.Ready() || !limit.ByNodes || streams.PauseOf(info) != nil {
+		return nil, errInterrupted
+	}
+	if info.TimeStamp.Sub(limit.LoweredAt).Abs() < loweredWait {
+		return nil, errors.New("some nodes may not know the lower limit yet")
+	}
+	return info, nil
+}
+
+func (c *Cleaner) search(ctx context.Context, info *jetstream.StreamInfo, upto uint64) (surplus.List, error) {
+	for end := time.Now().Add(copyWait); time.Now().Before(end); streams.Sleep(ctx, streams.RetryDelay/10) {
+		found, err := c.copy.Surplus(ctx, info, upto, true)
+		if errors.Is(err, readcopy.ErrNoCopy) {
+			break
+		}
+		if !errors.Is(err, readcopy.ErrBehind) || ctx.Err() != nil || !maps.Equal(info.Config.Metadata, c.log.Info().Config.Metadata) {
+			return found, err
+		}
+	}
+	return ScanSurplus(ctx, c.client, info, upto)
+}

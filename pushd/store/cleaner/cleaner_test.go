@@ -1,0 +1,124 @@
+//go:build integration
+
+package cleaner_test
+
+import (
+	"bytes"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/storebackup"
+	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/inboxtest"
+	"github.com/pushfleet/pushfleet/pushd/store/maintenance"
+	"github.com/pushfleet/pushfleet/pushd/store/provision"
+	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
+)
+
+func awaitStored(x *inboxtest.Node, want uint64) {
+	x.T.Helper()
+	x.Await(fmt.Sprint(want, " messages in the log"), func() bool {
+		info, err := x.Client.LeaderInfo(x.T.Context(), streams.Messages)
+		return err == nil && info.State.Msgs <= want
+	})
+}
+
+func busy(int) string { return "busy" }
+
+func TestBusyUserDoesNotPushOutAQuietOne(t *testing.T) {
+	for name, freeBytes := range map[string]int64{"with the read copy": 1 << 40, "without room for it": 0} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			x := inboxtest.OpenWith(t, inboxtest.NewServer(t), func(c *inboxtest.Config) {
+				c.Copy = readcopy.Config{Dir: filepath.Join(t.TempDir(), "copy"), SegmentBytes: 64 << 10, Disk: func(string) (int64, int64) { return freeBytes, 1 << 40 }}
+			}, "inbox.messages_max", "3", "inbox.bytes_max", "1MiB")
+			x.Store("quiet", "", "waits")
+			for range 8 {
+				for range 50 {
+					x.Store("busy", "", strings.Repeat("x", 10_000))
+				}
+				awaitStored(x, 35)
+			}
+			x.Expect(x.Fetch("quiet", 0), "waits")
+			if got := x.Fetch("busy", 0); len(got.Messages) != 3 || !got.Missed {
+				t.Errorf("got %d messages, and the gap %t", len(got.Messages), got.Missed)
+			}
+		})
+	}
+}
+
+func TestThreeReplicasAreCleaned(t *testing.T) {
+	t.Parallel()
+	s, _, _ := inboxtest.NewReplicas(t, 8<<30, 8<<30, 8<<30)
+	x := inboxtest.OpenWith(t, s, func(c *inboxtest.Config) { c.Streams.Replicas = 3 }, "inbox.messages_max", "2", "inbox.timeout", "30s")
+	x.Fill(300, busy)
+	x.Await("a pass", func() bool { return x.Cleaner.Clean(t.Context()) == nil })
+	awaitStored(x, 3)
+	x.Await("the newest messages", func() bool { return slices.Equal(inboxtest.Texts(x.Fetch("busy", 0)), []string{"298", "299"}) })
+}
+
+// No node has a read copy here, so none cleans. One message beyond the limit stays as evidence of the loss.
+func TestSurplusIsIgnoredUntilItIsDeleted(t *testing.T) {
+	t.Parallel()
+	s := inboxtest.NewServer(t)
+	x := inboxtest.Open(t, s, "inbox.messages_max", "2")
+	x.Fill(10, busy)
+	x.Close()
+	x = inboxtest.Open(t, s, "inbox.messages_max", "50")
+	x.Expect(x.Fetch("busy", 0), "7", "8", "9")
+	page, err := x.Maintenance.Survey(t.Context(), maintenance.SurveyPosition{}, 100)
+	if err != nil || len(page.Rows) != 1 || page.Rows[0].Waiting != 3 {
+		t.Errorf("the survey is %+v, %v", page, err)
+	}
+	due, err := x.Reminders.Unacknowledged(t.Context(), []store.Reminder{{Seq: x.Last() - 3}, {Seq: x.Last() - 2}})
+	if err != nil || due[0] != nil || due[1] == nil {
+		t.Errorf("the reminders are for %v, %v", due, err)
+	}
+	var backup bytes.Buffer
+	var saved []string
+	if err := x.Maintenance.Backup(t.Context(), &backup); err != nil {
+		t.Fatal(err)
+	}
+	_, _, err = storebackup.Read(&backup, func(_ *storebackup.Header, r *storebackup.Record) error {
+		if r.Kind.IsMessage() {
+			saved = append(saved, string(r.Data))
+		}
+		return nil
+	})
+	if err != nil || !slices.Equal(saved, []string{"7", "8", "9"}) {
+		t.Errorf("the backup has %q, %v", saved, err)
+	}
+}
+
+func TestServerKeepsTheLimitWhileANodeCannotApplyIt(t *testing.T) {
+	t.Parallel()
+	s := inboxtest.NewServer(t)
+	external := inboxtest.OpenWith(t, s, func(c *inboxtest.Config) {
+		c.Streams.External = true
+		c.Provision.Fleet = func() []string { return []string{"fleet"} }
+	}, "inbox.messages_max", "5")
+	external.Fill(10, busy)
+	external.Store("quiet", "", "waits")
+	awaitStored(external, 7)
+	external.Close()
+	x := inboxtest.OpenWith(t, s, func(c *inboxtest.Config) {
+		c.Peers = func() (_, _ []string) { return nil, []string{"other"} }
+	}, "inbox.messages_max", "2", "inbox.trim_max", "10")
+	for range 2 {
+		polled := x.Log.Info()
+		x.Await("a poll", func() bool { return x.Log.Info() != polled })
+	}
+	if limit := x.Log.Info().Config.MaxMsgsPerSubject; limit != 3 {
+		t.Fatalf("the server keeps %d messages", limit)
+	}
+	inboxtest.OpenWith(t, s, func(c *inboxtest.Config) { c.Node = "other" }, "inbox.messages_max", "2")
+	x.Await("the nodes to apply the limit", func() bool { return provision.CountLimitOf(x.Log.Info()).ByNodes })
+	x.Expect(x.Fetch("busy", 0), "8", "9")
+	if !x.Fetch("busy", 0).Missed || x.Fetch("quiet", 0).Missed {
+		t.Error("only the busy user should get a gap")
+	}
+}

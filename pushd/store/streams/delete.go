@@ -1,0 +1,54 @@
+package streams
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushfleet/pushfleet/pushd/store/surplus"
+)
+
+const deletePrefix = "$JS.API.STREAM.MSG.DELETE."
+
+// BlockBytes is the size of the blocks that the server loads to read or delete one message.
+const BlockBytes = 8 << 20
+
+// The server's answers to the deletion of a record that does not exist.
+const (
+	codeSequenceNotFound jetstream.ErrorCode = 10043
+	codeDeleteFailed     jetstream.ErrorCode = 10057
+)
+
+func deletionOf(seq uint64) []byte { return fmt.Appendf(nil, `{"seq":%d,"no_erase":true}`, seq) }
+
+func deletionError(response *nats.Msg) error {
+	err := refusalOf(response)
+	if refusal, ok := errors.AsType[*jetstream.APIError](err); ok && (refusal.ErrorCode == codeDeleteFailed || refusal.ErrorCode == codeSequenceNotFound) {
+		return nil
+	}
+	return err
+}
+
+// deletionsMax limits the deletions that a write may have to wait for.
+const deletionsMax = 128
+
+// DeleteSome deletes the first messages of a list, and returns the others. They lie within about one block of a stream
+// with that state, because writes wait while the server loads a block. A message that is already gone is no error.
+func (c *Client) DeleteSome(ctx context.Context, state *jetstream.StreamState, messages surplus.List) (rest surplus.List, err error) {
+	blockLen := BlockBytes * state.Msgs / max(1, state.Bytes)
+	var bodies [][]byte
+	for _, m := range messages {
+		if len(bodies) == deletionsMax || m.Seq > messages[0].Seq+blockLen {
+			break
+		}
+		bodies = append(bodies, deletionOf(m.Seq))
+	}
+	err = c.pipeline(ctx, deletionsMax, requestsTo(deletePrefix+Messages, bodies), func(_ int, m *nats.Msg) error { return deletionError(m) })
+	if err != nil {
+		return messages, err
+	}
+	return messages[len(bodies):], nil
+}
