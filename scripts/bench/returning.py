@@ -95,11 +95,11 @@ class Redis(Process):
 class Centrifugo(Process):
     port = 17550
 
-    def __init__(self, group: Group, folder: Path) -> None:
+    def __init__(self, group: Group, folder: Path, ttl: str = "72h") -> None:
         config = folder / "centrifugo.json"
         config.write_text(json.dumps({
             "engine": {"type": "redis"}, "client": {"insecure": True}, "http_api": {"insecure": True}, "sse": {"enabled": True},
-            "channel": {"without_namespace": {"history_size": 100, "history_ttl": "72h", "force_recovery": True}},
+            "channel": {"without_namespace": {"history_size": 100, "history_ttl": ttl, "force_recovery": True}},
             "usage_stats": {"disabled": True}, "log": {"level": "error"}}))
         self.process = subprocess.Popen(["centrifugo", "-c", str(config), "-a", "127.0.0.1", "-p", str(self.port)], stdout=sys.stderr, preexec_fn=group.enter)
 
