@@ -44,7 +44,7 @@ type Cleaner struct {
 
 	written atomic.Int64 // bytes that no pass has searched
 	found   atomic.Int64 // bytes of surplus that a pass has found, and not deleted yet
-	percent atomic.Int64 // the surplus that the last search found, relative to the bytes written before it
+	percent atomic.Int64 // the surplus that the last search found, relative to the bytes written before it; 100 while passes are held up
 	leading atomic.Bool
 }
 
@@ -76,7 +76,7 @@ func (c *Cleaner) Problem() string {
 	if !c.leading.Load() || !s.isThreatenedBy(estimate) {
 		return ""
 	}
-	return fmt.Sprintf("about %s of messages beyond inbox.messages_max are not deleted yet, and push out other users' messages once the store is full: "+
+	return fmt.Sprintf("up to %s of messages beyond inbox.messages_max are not deleted yet, and push out other users' messages once the store is full: "+
 		"store fewer messages for the busiest users and groups, or raise inbox.bytes_max", units.Bytes(estimate))
 }
 
@@ -169,7 +169,10 @@ func (c *Cleaner) checkLog(ctx context.Context, upto uint64) (*jetstream.StreamI
 }
 
 func (c *Cleaner) search(ctx context.Context, info *jetstream.StreamInfo, upto uint64) (surplus.List, error) {
-	for end := time.Now().Add(copyWait); time.Now().Before(end); streams.Sleep(ctx, streams.RetryDelay/10) {
+	for began := time.Now(); time.Since(began) < copyWait; streams.Sleep(ctx, streams.RetryDelay/10) {
+		if time.Since(began) > streams.PollInterval {
+			c.percent.Store(100)
+		}
 		found, err := c.copy.Surplus(ctx, info, upto, true)
 		if errors.Is(err, readcopy.ErrNoCopy) {
 			break

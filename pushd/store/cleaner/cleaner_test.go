@@ -4,6 +4,7 @@ package cleaner_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"path/filepath"
 	"slices"
@@ -121,4 +122,25 @@ func TestServerKeepsTheLimitWhileANodeCannotApplyIt(t *testing.T) {
 	if !x.Fetch("busy", 0).Missed || x.Fetch("quiet", 0).Missed {
 		t.Error("only the busy user should get a gap")
 	}
+}
+
+func TestCleanerThatIsHeldUpWarnsBeforeALoss(t *testing.T) {
+	t.Parallel()
+	hanging, release := context.WithCancel(t.Context())
+	defer release()
+	x := inboxtest.OpenWith(t, inboxtest.NewServer(t), func(c *inboxtest.Config) {
+		c.Copy = readcopy.Config{Dir: filepath.Join(t.TempDir(), "copy"), Disk: func(string) (int64, int64) {
+			<-hanging.Done()
+			return 1 << 40, 1 << 40
+		}}
+	}, "inbox.messages_max", "3", "inbox.bytes_max", "1MiB")
+	x.Store("quiet", "", "waits")
+	for range 60 {
+		x.Store("busy", "", strings.Repeat("x", 10_000))
+	}
+	x.Await("the warning", func() bool { return x.Cleaner.Problem() != "" })
+	x.Expect(x.Fetch("quiet", 0), "waits")
+	release()
+	awaitStored(x, 35)
+	x.Await("the end of the warning", func() bool { return x.Cleaner.Problem() == "" })
 }
