@@ -169,6 +169,11 @@ func (r *backlog) fetched(h push.Handle, user uint64, got *store.Batch) {
 		if b.unacked {
 			r.acks.acknowledge(slot, b)
 		}
+		if action == cursor.Gap && got.Parked == 0 && b.waiting > 0 && r.queues.Head(&c.Queue) != nil {
+			// The gap would overtake the queued messages. Writing the last of them repeats the read.
+			r.scheduleAfter(slot, retryDelay)
+			return
+		}
 		if action == cursor.Gap {
 			r.jump(slot, c, reasonOf(got), func() bool {
 				b.Skip(got)
