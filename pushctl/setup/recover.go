@@ -16,6 +16,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/setaside"
 	"github.com/pushfleet/pushfleet/internal/storebackup"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
@@ -56,7 +57,7 @@ func (h *host) planRecovery(now time.Time) (*recovery, error) {
 		return nil, err
 	}
 	lost := slices.DeleteFunc(state.Keepers, func(address string) bool { return address == h.at(keeperapi.Port) })
-	return &recovery{Lost: lost, Dir: now.UTC().Format("recovered-20060102T150405Z")}, nil
+	return &recovery{Lost: lost, Dir: setaside.Recovered.Name(now)}, nil
 }
 
 type recoverResult struct {

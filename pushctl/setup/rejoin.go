@@ -7,17 +7,14 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/durable"
 	"github.com/pushfleet/pushfleet/internal/identity"
+	"github.com/pushfleet/pushfleet/internal/setaside"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 )
 
-// replacedPrefix begins the name of a directory in which a replaced host keeps its old state.
-const replacedPrefix = "replaced-"
-
-func isSetAside(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), replacedPrefix) }
+func isSetAside(e fs.DirEntry) bool { return setaside.Replaced.Matches(e.Name()) }
 
 const replaceAdvice = "stop pushd and keeper and add --replace, which sets this host's data aside"
 
@@ -54,7 +51,7 @@ func (h *host) retire(ctx context.Context, o *app.Options) error {
 	if err != nil {
 		return err
 	}
-	name := replacedPrefix + marker.ModTime().UTC().Format("20060102T150405Z")
+	name := setaside.Replaced.Name(marker.ModTime())
 	if h.root == "" { // the host may rejoin without a keeper
 		args := []string{"disable", "--quiet", "--now", pushd, keeper}
 		if exists(backupTimerUnit) {

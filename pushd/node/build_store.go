@@ -52,7 +52,7 @@ func (n *Node) buildStore() {
 }
 
 func (n *Node) buildEraser() {
-	n.eraser = erase.New(erase.Config{Node: n.cfg.NodeName, Dir: filepath.Join(n.cfg.StateDir, "inbox"), External: n.cfg.Fleet.NATS != "", Log: n.log,
+	n.eraser = erase.New(erase.Config{Node: n.cfg.NodeName, StateDir: n.cfg.StateDir, Dir: filepath.Join(n.cfg.StateDir, "inbox"), External: n.cfg.Fleet.NATS != "", Log: n.log,
 		Engine: n.member.Engine, OwnsReplica: n.member.OwnsReplica, Shard: n.cfg.Fleet.Shard, Shards: n.inbox.Names, Inbox: n.inbox.Await,
 		Peers: n.peers.Names, Ask: n.peers.Asker.AskOne, Forget: n.conns.Forget})
 	n.member.Go(n.eraser.Run)

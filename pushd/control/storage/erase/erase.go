@@ -37,6 +37,7 @@ var recipients = maintenance.Recipients{Of: jobs.Recipients, Without: jobs.Witho
 // Config is what New needs.
 type Config struct {
 	Node     string
+	StateDir string
 	Dir      string // engine.Store.Dir, also on a node without a replica
 	External bool   // the store is an external NATS
 	Log      *slog.Logger

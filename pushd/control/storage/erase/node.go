@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/setaside"
 	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/store/maintenance"
 	"github.com/pushfleet/pushfleet/pushd/store/natsformat"
@@ -33,6 +34,8 @@ func (e *Eraser) Answer(question string) []byte {
 	} else {
 		r.OldCopies = engine.OldCopies(natsformat.Format{}, e.Dir)
 	}
+	aside, listErr := setaside.List(e.StateDir)
+	r.OldCopies = append(r.OldCopies, aside...)
 
 	e.mu.Lock()
 	defer e.mu.Unlock()
@@ -51,6 +54,9 @@ func (e *Eraser) Answer(question string) []byte {
 	}
 	if r.Done = forgotten && !owed; owed && e.wipeErr != nil {
 		r.Error = e.wipeErr.Error()
+	}
+	if listErr != nil {
+		r.Done, r.Error = false, "cannot look for old copies of the store: "+listErr.Error()
 	}
 	text, _ := json.Marshal(r)
 	return text

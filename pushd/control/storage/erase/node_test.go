@@ -3,9 +3,11 @@ package erase
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 
@@ -20,20 +22,48 @@ func TestClosedReplicaIsNoOldCopy(t *testing.T) {
 	if err := os.MkdirAll(natsformat.Format{}.StreamsDir(filepath.Join(dir, "together")), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	question, _ := json.Marshal(request{ID: "1", User: []byte("ann"), Deleted: true, Entries: map[string]uint64{"": 7}})
 	for owned, want := range map[bool]string{true: pushdapi.NodePending, false: pushdapi.NodeOldCopy} {
-		synctest.Test(t, func(t *testing.T) {
-			e := New(Config{Node: "a", Dir: dir, Log: slog.New(slog.DiscardHandler), Engine: func() *engine.Engine { return nil },
-				Shards: func() []string { return nil }, OwnsReplica: func() bool { return owned }, Forget: func(context.Context, string) error { return nil }})
-			e.Answer(Question + string(question))
-			synctest.Wait()
-			var r response
-			if err := json.Unmarshal(e.Answer(Question+string(question)), &r); err != nil {
-				t.Fatal(err)
-			}
-			if got := describe("a", &r, owned); got.State != want {
-				t.Errorf("owned %v: %+v", owned, got)
-			}
-		})
+		if got := describe("a", respond(t, Config{Dir: dir}, owned), owned); got.State != want {
+			t.Errorf("owned %v: %+v", owned, got)
+		}
 	}
+}
+
+func TestDataThatWasSetAsideIsAnOldCopy(t *testing.T) {
+	for _, name := range []string{"recovered-20270101T120000Z", "replaced-20270101T120000Z"} {
+		state := t.TempDir()
+		aside := filepath.Join(state, name)
+		if err := errors.Join(os.Mkdir(aside, 0), os.Mkdir(filepath.Join(state, "recorder"), 0o700)); err != nil {
+			t.Fatal(err)
+		}
+		got := describe("a", respond(t, Config{StateDir: state}, false), false)
+		if got.State != pushdapi.NodeOldCopy || !strings.HasSuffix(got.Detail, "delete "+aside+".") {
+			t.Errorf("with %s: %+v", name, got)
+		}
+		if err := os.Remove(aside); err != nil {
+			t.Fatal(err)
+		}
+		if got := describe("a", respond(t, Config{StateDir: state}, false), false); got.State != pushdapi.NodeErased {
+			t.Errorf("after deleting %s: %+v", name, got)
+		}
+	}
+}
+
+// respond returns the response of a node without an open replica, once it has cleared its memory.
+func respond(t *testing.T, cfg Config, ownsReplica bool) (r *response) {
+	cfg.Node, cfg.Log = "a", slog.New(slog.DiscardHandler)
+	cfg.Engine = func() *engine.Engine { return nil }
+	cfg.Shards = func() []string { return nil }
+	cfg.OwnsReplica = func() bool { return ownsReplica }
+	cfg.Forget = func(context.Context, string) error { return nil }
+	question, _ := json.Marshal(request{ID: "1", User: []byte("ann"), Deleted: true, Entries: map[string]uint64{"": 7}})
+	synctest.Test(t, func(t *testing.T) {
+		e := New(cfg)
+		e.Answer(Question + string(question))
+		synctest.Wait()
+		if err := json.Unmarshal(e.Answer(Question+string(question)), &r); err != nil {
+			t.Fatal(err)
+		}
+	})
+	return r
 }
