@@ -84,7 +84,7 @@ tests:
           - exp_labels: {severity: ticket, job: keeper}
             exp_annotations:
               summary: "nodes that the keepers cannot reach: 2"
-              runbook: "pushctl nodes lists them; run pushctl nodes forget NODE if a node will not return"
+              runbook: "pushctl nodes lists them, and says what to do if a node will not return"
               runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
   - name: PushfleetNodeDead is silent
     interval: 10s

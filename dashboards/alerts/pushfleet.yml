@@ -43,7 +43,7 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "nodes that the keepers cannot reach: {{ $value }}"
-          runbook: "pushctl nodes lists them; run pushctl nodes forget NODE if a node will not return"
+          runbook: "pushctl nodes lists them, and says what to do if a node will not return"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetNodeNotReady
         expr: pushd_ready == 0 and pushd_draining == 0

@@ -298,6 +298,9 @@ func keepersDown(v *View) []Finding {
 		return nil
 	}
 	f.Message = "not responding to the leader (stopped, or " + Names(addresses) + " is blocked)" + when(down >= (voters-1)/2, "; one more failure loses the majority")
+	if k.Hosts > 0 && 2*down < voters { // a removal needs the majority
+		f.Message += replacementAdvice(f.Where[0], k.Spares)
+	}
 	return []Finding{f}
 }
 

@@ -36,6 +36,16 @@ func nodesMissing(v *View) []Finding {
 	return []Finding{finding("the host has joined the fleet, but its node is stopped or has never connected; run systemctl start pushd there, and see journalctl -u pushd", missing...)}
 }
 
+// replacementAdvice says how a fleet from pushctl init becomes safe again without a host. The first spare is the one
+// that the keepers choose.
+func replacementAdvice(host string, spares []string) string {
+	advice := "; if the host will not return, run pushctl nodes remove " + host
+	if len(spares) == 0 {
+		return advice + ", and add a host with pushctl invite"
+	}
+	return advice + ", and " + spares[0] + " takes over"
+}
+
 // unfinishedRemoval finds the extra keeper that a fleet from pushctl init has only while a spare replaces a running host.
 func unfinishedRemoval(v *View) []string {
 	k := v.BestKeeper()

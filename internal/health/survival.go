@@ -2,6 +2,7 @@ package health
 
 import (
 	"cmp"
+	"slices"
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
@@ -30,8 +31,11 @@ func survival(v *View) string {
 	if 2*(working-1) <= voters {
 		weak = append(weak, units.Plural(working, "working keeper"))
 	}
-	main := storeOf(v)
+	main, idle := storeOf(v), slices.Clone(k.Spares)
 	for _, shard := range append([]*StoreReport{main}, main.Shards...) {
+		for _, r := range shard.Replicas { // operators shut spares down, so a host with a replica is not called one
+			idle = slices.DeleteFunc(idle, func(host string) bool { return host == r.Node })
+		}
 		if shard.InSync < keeperapi.FleetKeepers && (shard.Summary != "" || main.Shards != nil) {
 			weak = append(weak, units.Plural(shard.InSync, "replica")+" in sync"+when(main.Shards != nil, " for the shard %s", cmp.Or(shard.Shard, keeperapi.MainShard)))
 		}
@@ -39,5 +43,5 @@ func survival(v *View) string {
 	if weak != nil {
 		return "no loss of a host is safe: " + strings.Join(weak, ", ")
 	}
-	return "the loss of any one host" + when(len(k.Spares) > 0, "; spare: %s", Names(k.Spares))
+	return "the loss of any one host" + when(len(idle) > 0, "; spare: %s", Names(idle))
 }

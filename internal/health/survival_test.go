@@ -1,6 +1,7 @@
 package health
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
@@ -16,7 +17,7 @@ func TestSurvival(t *testing.T) {
 			store.Replicas = append(store.Replicas, pushdapi.ReplicaState{Node: "abc"[i : i+1], InSync: i < inSync})
 		}
 		if hosts > keepers {
-			k.Spares = []string{"d"}
+			k.Spares = []string{"c", "d"} // c holds a replica
 		}
 		v := &View{Keepers: []Keeper{{Status: k}}, Nodes: []Node{{Name: "a", Stats: &pushdapi.Stats{Node: "a", Inbox: &pushdapi.Inbox{State: store}}}}}
 		if got := survival(v); got != want {
@@ -29,4 +30,22 @@ func TestSurvival(t *testing.T) {
 	f(3, 3, 3, 2, "no loss of a host is safe: 2 replicas in sync")
 	f(3, 3, 2, 3, "no loss of a host is safe: 2 working keepers")
 	f(1, 1, 1, 1, "no loss of a host is safe: 1 working keeper, 1 replica in sync")
+}
+
+func TestAdviceForADeadHost(t *testing.T) {
+	f := func(hosts, keepers int, spares []string, want string) {
+		t.Helper()
+		k := &keeperapi.Status{ID: "b", LeaderID: "b", Hosts: hosts, Spares: spares}
+		for i := range keepers {
+			k.Members = append(k.Members, keeperapi.Member{ID: "abc"[i : i+1], Voter: true, Known: true, OK: i > 0})
+		}
+		_, got, _ := strings.Cut(keepersDown(&View{Keepers: []Keeper{{Status: k}}})[0].Message, "will not return, run ")
+		if got != want {
+			t.Errorf("%q, want %q", got, want)
+		}
+	}
+	f(5, 3, []string{"e", "d"}, "pushctl nodes remove a, and e takes over")
+	f(3, 3, nil, "pushctl nodes remove a, and add a host with pushctl invite")
+	f(2, 2, nil, "") // the keepers cannot record a removal
+	f(0, 3, nil, "") // the fleet was set up by hand
 }

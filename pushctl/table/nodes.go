@@ -126,7 +126,8 @@ func nodesFoot(ns []keeperapi.NodeInfo) []string {
 		foot = append(foot, "show the differences: pushctl knob drift")
 	}
 	if dead > 0 {
-		foot = append(foot, "remove a dead node from the list: pushctl nodes forget NAME")
+		foot = append(foot, "give up a dead host, so that a spare takes over: pushctl nodes remove NAME",
+			"only take a dead node off this list: pushctl nodes forget NAME")
 	}
 	return foot
 }
