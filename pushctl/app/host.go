@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
@@ -50,4 +51,10 @@ func hostAccess(root string) (keepers, error) {
 		return keepers{}, fmt.Errorf("the node has not saved the fleet's secret yet: %w", err)
 	}
 	return keepers{addrs: state.Keepers, ca: node.Identity.Path(identity.CAFile), token: keeperapi.HostsToken(peers.Secret)}, nil
+}
+
+// isSocketOfSpare reports whether an address is the keeper's socket on a spare host, where nothing listens.
+func isSocketOfSpare(addr string) bool {
+	root, found := strings.CutSuffix(addr, "run/keeper/keeper.sock")
+	return found && identity.Dir(root+"var/lib/keeper/identity").OnStandby()
 }

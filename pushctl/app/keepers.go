@@ -12,12 +12,13 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/pushfleet/pushfleet/internal/hostname"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 	"github.com/pushfleet/pushfleet/pushctl/table"
-	"github.com/urfave/cli/v2"
 )
 
 // defaultKeepers are the places where a keeper of this machine answers: of each
@@ -217,7 +218,7 @@ func (e *Env) OnFleet(least, most int, need keeperapi.Role, f func(*Fleet, *cli.
 		}
 		fl, err := e.Fleet(c)
 		if u, ok := errors.AsType[*unreachable](err); ok {
-			return Advise(u, unreachableHint(u.error))
+			return Advise(u, unreachableHint(u))
 		}
 		if err != nil {
 			return err

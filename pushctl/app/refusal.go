@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"slices"
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
@@ -72,7 +73,7 @@ func (f *Fleet) Advised(ctx context.Context, err error) error {
 		return err
 	}
 	u := &unreachable{addrs: f.Addresses(), error: err}
-	return Advise(u, unreachableHint(err))
+	return Advise(u, unreachableHint(u))
 }
 
 // IsSilence tells errors of the way to the keepers from our own.
@@ -108,14 +109,16 @@ func isUsage(err error) bool {
 }
 
 // unreachableHint says what to try when no keeper answers.
-func unreachableHint(err error) string {
+func unreachableHint(u *unreachable) string {
 	const (
 		elsewhere = "  other keepers     pushctl --keeper ADDR,… …     a socket path, host:port or URL\n"
 		local     = "  bypass keepers    pushctl knob get|set … --local   affects only one node"
 	)
-	switch {
+	switch err := u.error; {
 	case secureCause(err) != "":
 		return ""
+	case slices.ContainsFunc(u.addrs, isSocketOfSpare):
+		return "  this is a spare   its keeper is on standby: use a host with a keeper, or a context\n" + elsewhere + local
 	case errors.Is(err, fs.ErrPermission):
 		return "  run as root       sudo pushctl …\n" + elsewhere + local
 	case errors.Is(err, context.DeadlineExceeded), IsTimeout(err):

@@ -10,6 +10,8 @@ import (
 	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pki"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushctl/table"
 )
 
 const configHead = "# Written by pushctl init or pushctl join. You can edit this file.\n"
@@ -17,6 +19,24 @@ const configHead = "# Written by pushctl init or pushctl join. You can edit this
 const settingsNote = "# The values in \"pushctl config get settings\" override this file on all hosts.\n"
 
 const regionLabel = "region="
+
+// regionIn returns the region in a node's labels, or "".
+func regionIn(labels []string) string {
+	for _, label := range labels {
+		if region, ok := strings.CutPrefix(label, regionLabel); ok {
+			return region
+		}
+	}
+	return ""
+}
+
+// regionFlag returns the end of a command that joins a host in a region, which may be "".
+func regionFlag(region string) string {
+	if region == "" {
+		return ""
+	}
+	return " --region " + table.Safe(pushdapi.Quote(region))
+}
 
 // toml builds a configuration file.
 type toml struct{ strings.Builder }

@@ -1,6 +1,7 @@
 package setup
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -23,4 +24,14 @@ func TestNewFileHasOnlyKeysInEffect(t *testing.T) {
 	f("", "", "listen auth.jwt.audience auth.jwt.issuer", "")
 	f("listen = ['127.0.0.1:7400']\nauth.jwt.issuer = 'x'", "", "auth.jwt.audience", "listen auth.jwt.issuer")
 	f("listen = []\nevents.fleet = true", "listen = [':80']\nevents.fleet = false\npresence.groups = ['a']", "presence.groups", "listen events.fleet")
+}
+
+func TestPrintedJoinsKeepTheRegion(t *testing.T) {
+	r := initResult{HostTokens: []string{"second", "third"}, OperatorToken: "operator"}
+	r.region = regionIn([]string{"rack=7", "region=eu"})
+	for _, want := range []string{"  pushctl join second --region eu", "  pushctl join third --region eu", "  pushctl join operator"} {
+		if !slices.Contains(r.joinLines(), want) {
+			t.Errorf("%q lacks %q", r.joinLines(), want)
+		}
+	}
 }

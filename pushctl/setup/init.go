@@ -91,7 +91,8 @@ func (r *initResult) joinLines() []string {
 	if len(r.HostTokens) < 2 {
 		return []string{"", "For a join token, run pushctl invite."}
 	}
-	return []string{"", "On the second host:", "  pushctl join " + r.HostTokens[0], "On the third host:", "  pushctl join " + r.HostTokens[1],
+	return []string{"", "On the second host:", "  pushctl join " + r.HostTokens[0] + regionFlag(r.region),
+		"On the third host:", "  pushctl join " + r.HostTokens[1] + regionFlag(r.region),
 		"On your own machine:", "  pushctl join " + r.OperatorToken, "", expiryLine("Each token", r.Expires) + " For more tokens, run pushctl invite."}
 }
 

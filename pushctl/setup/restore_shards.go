@@ -97,10 +97,7 @@ func joinCommand(ctx context.Context, f *app.Fleet, shard, region string) (strin
 		return "", err
 	}
 	token, record := newToken("", t.Pin, t.Keepers, f.Now().Add(tokenLife))
-	command := "pushctl join " + token.String() + " --shard " + shard
-	if region != "" {
-		command += " --region " + pushdapi.Quote(region)
-	}
+	command := "pushctl join " + token.String() + " --shard " + shard + regionFlag(region)
 	return table.Safe(command), f.Invite(ctx, record)
 }
 

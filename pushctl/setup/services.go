@@ -82,6 +82,8 @@ type hostResult struct {
 
 	Spare bool   `json:"spare,omitempty" added:"6"` // its keeper is on standby
 	Shard string `json:"shard,omitempty" added:"6"`
+
+	region string // the other replicas of its shard belong there too
 }
 
 func (r *hostResult) lines() []string {
@@ -99,7 +101,8 @@ func (r *hostResult) lines() []string {
 	lines := []string{fmt.Sprintf("%s (%s) is in the %s, with %s", r.Name, r.Address, fleet, runs)}
 	switch {
 	case r.Shard != "":
-		lines = append(lines, "it serves the shard "+r.Shard+", which has one copy until it has three hosts; add a new shard with pushctl shards add "+r.Shard)
+		lines = append(lines, "it serves the shard "+r.Shard+", which has one copy until it has three hosts",
+			"during a restore, repeat that command now; a shard that pushctl shards does not list needs pushctl shards add "+r.Shard)
 	case r.Spare:
 		lines = append(lines, "it is a spare, and takes over a keeper or a store replica when the fleet lacks one")
 	case r.Keepers < keeperapi.FleetKeepers:
@@ -125,6 +128,7 @@ func (r *hostResult) lines() []string {
 func (h *host) start(ctx context.Context, o *app.Options, e *keeperapi.Enrolled, programs []string) (*hostResult, error) {
 	r := &hostResult{Fleet: e.Settings.Name, Name: h.Name, Address: h.Address, Keeper: e.Keeper != nil, Shadow: e.Shadow, Keepers: len(e.Node.Keepers)}
 	r.Spare, r.Shard = h.identity(keeper).OnStandby(), h.installed.Shard
+	r.region = regionIn(h.installed.Labels)
 	progress := app.Progress{Options: o}
 	for _, program := range programs {
 		if h.root != "" {
