@@ -126,7 +126,7 @@ func (x *terminal) configurationPage() string {
 	}
 	// The default name is the host's, and its length changes the line breaks.
 	named := regexp.MustCompile(`\s+\[` + regexp.QuoteMeta(host) + `\]`)
-	page := "# Configuration\n\nThe startup settings, with defaults in brackets. `pushd sample-config` and `keeper sample-config` print them as a file.\n"
+	page := "# Configuration\n\nThe startup settings, with defaults in brackets. `pushfleetd sample-config` and `keeper sample-config` print them as a file.\n"
 	for _, program := range []string{"pushd", "keeper"} {
 		help := x.output("unset STATE_DIRECTORY RUNTIME_DIRECTORY; " + program + " --help")
 		page += fmt.Sprintf("\n## %s\n\n```\n%s```\n", program, named.ReplaceAllString(help, ""))

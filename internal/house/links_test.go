@@ -1,7 +1,6 @@
 package house
 
 import (
-	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -13,18 +12,8 @@ import (
 // starts with a slash is relative to the repository.
 func TestLinks(t *testing.T) {
 	root, link := findRoot(t), regexp.MustCompile(`\]\(([^)#\s]*)(?:#([^)\s]+))?`)
-	err := filepath.WalkDir(root, func(path string, d fs.DirEntry, err error) error {
-		if err != nil {
-			return err
-		}
-		if d.IsDir() && (strings.HasPrefix(d.Name(), ".") && path != root || d.Name() == "node_modules") {
-			return filepath.SkipDir
-		}
-		if filepath.Ext(path) != ".md" {
-			return nil
-		}
-		page, err := os.ReadFile(path)
-		for _, m := range link.FindAllStringSubmatch(string(page), -1) {
+	forEachPage(t, root, func(path, page string) {
+		for _, m := range link.FindAllStringSubmatch(page, -1) {
 			if strings.Contains(m[1], "://") {
 				continue
 			}
@@ -40,11 +29,7 @@ func TestLinks(t *testing.T) {
 				t.Errorf("%s: a link to %s#%s, but there is no such heading", strings.TrimPrefix(path, root+"/"), m[1], m[2])
 			}
 		}
-		return err
 	})
-	if err != nil {
-		t.Fatal(err)
-	}
 }
 
 // hasHeading reports whether a page has a heading with this anchor, as GitHub derives it.

@@ -10,7 +10,7 @@ pushd:
   # Request and limit. A quarter is for queued messages, a sixteenth for the
   # store's read cache, and half is the soft limit of the Go heap.
   memoryMiB: 2048
-  storage: 10Gi # the store (knob inbox.bytes_max, 4 GiB), its log and the recorder
+  storage: 10Gi # enough for 2 GiB of messages; a full store needs 4 times inbox.bytes_max (4 GiB) plus 2 GiB
   storageClass: ""
   # Must cover store.waitSeconds, the knob drain.window (5 s), and 15 s to spare.
   terminationGracePeriodSeconds: 120
