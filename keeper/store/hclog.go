@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 // hclogger lets raft write to our log.
@@ -27,6 +28,7 @@ func (r *raftLog) Accept(_ string, l hclog.Level, msg string, args ...any) {
 	level := slog.LevelDebug
 	switch {
 	case slices.ContainsFunc(args, streamEnded):
+	case isFirstElection(msg, args):
 	case l == hclog.Warn:
 		level = slog.LevelWarn
 	case l == hclog.Error:
@@ -40,4 +42,9 @@ func (r *raftLog) Accept(_ string, l hclog.Level, msg string, args ...any) {
 func streamEnded(arg any) bool {
 	err, ok := arg.(error)
 	return ok && errors.Is(err, net.ErrClosed)
+}
+
+// isFirstElection recognises the warning of a member that has not known a leader yet, as after each start.
+func isFirstElection(msg string, args []any) bool {
+	return msg == "heartbeat timeout reached, starting election" && slices.Contains(args, any(raft.ServerID("")))
 }

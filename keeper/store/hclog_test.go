@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/raft"
 )
 
 func TestLog(t *testing.T) {
@@ -35,4 +36,14 @@ func TestLog(t *testing.T) {
 	ended := &net.OpError{Op: "read", Err: net.ErrClosed}
 	f(slog.LevelInfo, func(l hclog.Logger) { l.Error("m", "error", ended) }, "")
 	f(slog.LevelInfo, func(l hclog.Logger) { l.Error("m", "error", io.EOF) }, "level=ERROR msg=m error=EOF")
+}
+
+func TestElectionWarnsOnlyAfterALeaderWasLost(t *testing.T) {
+	for leader, want := range map[raft.ServerID]bool{"": false, "k1": true} {
+		var out strings.Builder
+		hclogger(slog.New(slog.NewTextHandler(&out, nil))).Warn("heartbeat timeout reached, starting election", "last-leader-id", leader)
+		if got := strings.Contains(out.String(), "WARN"); got != want {
+			t.Errorf("after the leader %q, the log has %q", leader, &out)
+		}
+	}
 }

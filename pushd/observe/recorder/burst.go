@@ -16,7 +16,7 @@ func (r *Recorder) beginBurst(now time.Time, why string) {
 	r.before.each(r.c.Knobs.Before.Get(), func(rec *record.Record) { r.append(now, &r.burst, rec) })
 	r.append(now, &r.burst, &r.now)
 	r.countBurst()
-	r.c.Log.Warn("started high-resolution recording", "why", why, "for", r.c.Knobs.Burst.Get().String())
+	r.c.Log.Info("started high-resolution recording", "why", why, "for", r.c.Knobs.Burst.Get().String())
 	if r.c.Knobs.Bundles.Get() > 0 {
 		r.bundle = beginBundle(now, why, r.c.Knobs.Trace.Get(), r.c.Knobs.Bundle.Get())
 	}
