@@ -32,7 +32,7 @@ const (
 )
 
 // shortDemo shortens the rollouts and probes of the pages that use "make run".
-var shortDemo = []string{"sudo bin/", "", "--soak 10s", "--soak 1s", "--node 127.0.0.1:7401", "--node 127.0.0.1:7401 --duration 1s"}
+var shortDemo = []string{"sudo bin/", "", "--soak 30s", "--soak 1s", "--node 127.0.0.1:7401", "--node 127.0.0.1:7401 --duration 1s"}
 
 // assumptions is indexed by the file name of a page, or by the path of a README.
 var assumptions = map[string]assumed{
