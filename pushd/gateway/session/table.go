@@ -197,7 +197,7 @@ func (t *Table) write(slot uint32, c *conn.Conn) {
 	case c.Is(conn.FlagRelayed):
 		t.relay.Write(slot, c)
 	case c.Protocol().Polled && c.Is(conn.FlagAnswer) && c.State() == conn.StateOpen:
-		if !t.positions.Logs().DelaysPoll(slot) {
+		if !t.positions.DelaysPoll(slot) {
 			t.endPoll(slot, c)
 		}
 	}

@@ -2,7 +2,6 @@ package position
 
 import (
 	"slices"
-	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
@@ -63,7 +62,6 @@ type groupReplay struct {
 	implicit     bool // the client has not subscribed; see all_positions.go
 	hadGap       bool // the connection has had a gap that covers the time before the login
 	owesPosition bool // the client needs a position frame when it has caught up
-	delaysPoll   bool // see DelaysPoll
 }
 
 // Subscribe starts a subscription to a group. The connection has tried to join the group; refusal says
@@ -90,7 +88,6 @@ func (g *GroupLogs) replayOf(slot uint32, group string) *groupReplay {
 // start finds the place of a new subscription. position is the client's, or empty.
 func (g *GroupLogs) start(slot uint32, c *conn.Conn, r *groupReplay, position string) {
 	h := g.conns.Handle(slot)
-	r.delaysPoll = true
 	r.group, _ = g.node.Router.GroupLookup([]byte(r.name))
 	if r.name == grouplog.Broadcasts || g.tracker.groups.Origin(r.group, c.Groups) != 0 {
 		r.log = g.node.Router.Logs.Open(r.name)
@@ -178,23 +175,9 @@ func (g *GroupLogs) leaveAll(slot uint32) {
 	delete(g.starting, g.conns.Handle(slot))
 }
 
-// pollDelayMax limits the wait of DelaysPoll.
-const pollDelayMax = time.Second
-
-// DelaysPoll reports whether a poll that could end must first get a position, or the result of a search for one.
-// Otherwise the polls of a busy client could all end before that.
-func (g *GroupLogs) DelaysPoll(slot uint32) bool {
-	waits := slices.ContainsFunc(g.starting[g.conns.Handle(slot)], func(r *groupReplay) bool { return r.delaysPoll && (!r.placed || !r.resumes) })
-	if waits {
-		g.conns.Due(slot, conn.DuePoll, pollDelayMax)
-	}
-	return waits
-}
-
-func (g *GroupLogs) stopDelayingPoll(slot uint32) {
-	for _, r := range g.starting[g.conns.Handle(slot)] {
-		r.delaysPoll = false
-	}
+// lacksPosition reports whether a connection has yet to get a position, or the result of a search for one.
+func (g *GroupLogs) lacksPosition(slot uint32) bool {
+	return slices.ContainsFunc(g.starting[g.conns.Handle(slot)], func(r *groupReplay) bool { return !r.placed || !r.resumes })
 }
 
 // step reports whether a subscription needs no more attention.

@@ -3,7 +3,6 @@ package position
 import (
 	"slices"
 
-	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/store"
@@ -19,14 +18,6 @@ func (t *Tracker) Incomplete(slot uint32, c *conn.Conn) bool {
 		return false
 	}
 	return t.follows.awaited(slot) || !t.stored.table.has(slot) && t.store.Exists()
-}
-
-// PollTimedOut tells a poll that the store has not been read, so that its response does not pass for an empty inbox.
-func (t *Tracker) PollTimedOut(slot uint32, c *conn.Conn) {
-	t.logs.stopDelayingPoll(slot)
-	if t.Incomplete(slot, c) || t.stored.table.unread(slot) {
-		t.out.Event(slot, c, protocol.Ping{Incomplete: true})
-	}
 }
 
 // await holds back a connection's stored group messages until the node knows which groups a user follows.

@@ -80,6 +80,7 @@ func (r *backlog) read(e conn.Entry) (asked bool) {
 			asked = true
 		}
 	}
+	r.tracker.releasePoll(e.Slot)
 	return asked
 }
 
@@ -111,6 +112,7 @@ func (r *backlog) fetch(slot uint32, c *conn.Conn, b *mailbox) {
 			if !canceled.Load() {
 				r.pending.end(slot)
 				r.fetched(h, user, got)
+				r.tracker.releasePoll(slot)
 			}
 		})
 	}

@@ -91,6 +91,19 @@ func (t *boxTable) unread(slot uint32) bool {
 	return false
 }
 
+// reading reports whether a connection is behind in a shard that is available.
+func (t *boxTable) reading(slot uint32) bool {
+	if !t.exists() {
+		return false
+	}
+	for b := range t.of(slot) {
+		if b.Behind() && !b.held {
+			return true
+		}
+	}
+	return false
+}
+
 func (t *boxTable) remove(slot uint32, tag uint64) {
 	for at := &t.first[slot]; *at != 0; at = &t.boxes[*at].next {
 		if i := *at; t.boxes[i].user == tag {

@@ -47,6 +47,7 @@ type Tracker struct {
 	recalls   map[push.Handle]*recall // connections that wait for another node's replay buffer
 	notified  map[push.Handle]bool    // see LostOnce
 	resends   map[uint32]resend       // by slot
+	pollWaits map[uint32]pollWait     // by slot
 }
 
 // state is the position of one connection. It has 4 bytes.
@@ -68,6 +69,7 @@ func New(r *conn.Records, messages *conn.Store, access *conn.Access, fleet conn.
 		replaying: map[uint32]bool{},
 		recalls:   map[push.Handle]*recall{},
 		resends:   map[uint32]resend{},
+		pollWaits: map[uint32]pollWait{},
 	}
 	t.follows = &follows{conns: r, node: r.Node(), store: messages, tracker: t}
 	stored, err := newMailboxes(t, record)
@@ -143,6 +145,7 @@ func (t *Tracker) Leave(slot uint32, c *conn.Conn) {
 	t.logs.leaveAll(slot)
 	delete(t.replaying, slot)
 	delete(t.resends, slot)
+	delete(t.pollWaits, slot)
 	delete(t.retries.bySlot, slot)
 }
 
