@@ -4,6 +4,7 @@ package node_test
 
 import (
 	"fmt"
+	"io"
 	"net/http"
 	"strings"
 	"testing"
@@ -12,7 +13,8 @@ import (
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
-// In a burst, inbox.messages_max deletes messages before a node has read them. A connected client must get a gap for them.
+// In a burst, inbox.messages_max deletes messages before a node or a slow client has read them. A connected client
+// must get a gap for them.
 func TestBurstThatOutrunsTheNodeIsAGap(t *testing.T) {
 	t.Parallel()
 	const burst = 3000
@@ -33,7 +35,13 @@ func TestBurstThatOutrunsTheNodeIsAGap(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer response.Body.Close()
+		defer func() {
+			if t.Failed() {
+				results, _ := io.ReadAll(response.Body)
+				t.Logf("the results of the burst to a %s end with %s", target, results[max(0, len(results)-100):])
+			}
+			response.Body.Close()
+		}()
 		for _, c := range clients {
 			for next, gap := 0, false; next < burst; {
 				c.next("{")

@@ -142,6 +142,7 @@ func (d *Delivery) FanningOut(group uint32) bool {
 
 // Step gives each fan-out under way one slice. New messages to a group wait while an earlier fan-out of that group is
 // under way. They then start in the same turn and visit the members together, so each member gets them in one write.
+// Stored messages have one order for all groups, so they follow each other until they have used up one slice.
 func (d *Delivery) Step() {
 	d.hadLoss = false
 	if len(d.fanOuts) == 0 {
@@ -164,19 +165,20 @@ func (d *Delivery) Step() {
 	clear(d.underWay)
 	served := 0
 	left := d.fanOuts[:0]
-	stored := false
+	storedSlice := slice // what is left of it
 	for i := range d.fanOuts {
 		f := &d.fanOuts[i]
-		if f.stored != 0 && stored { // these have an order
-			left = append(left, *f)
-			continue
-		}
-		stored = stored || f.stored != 0
-		if !f.begun && f.stored == 0 && d.underWay[f.group] {
+		if f.stored != 0 && storedSlice <= 0 || f.stored == 0 && !f.begun && d.underWay[f.group] {
 			left = append(left, *f)
 			continue
 		}
 		n, done := d.step(f, slice)
+		if f.stored != 0 {
+			storedSlice -= max(1, n)
+			if !done {
+				storedSlice = 0
+			}
+		}
 		if f.begun && !done && f.stored == 0 && rate == 0 { // a paced fan-out can take minutes
 			d.underWay[f.group] = true
 		}
