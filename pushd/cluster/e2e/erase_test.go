@@ -65,7 +65,7 @@ func TestErase(t *testing.T) {
 	stores[2].proc.Kill()
 	(&fleet{t: t, nodes: stores[:2]}).healthy()
 	out, _ := (&fleet{t: t, nodes: f.nodes[3:]}).command("erase", user).CombinedOutput()
-	if t.Logf("%s", out); !strings.Contains(string(out), "deleted 101 stored messages and 1 follow; erased on 3 of 4 nodes") || !strings.Contains(string(out), "n3: unreachable") {
+	if t.Logf("%s", out); !strings.Contains(string(out), "deleted 100 stored messages and 1 follow; erased on 3 of 4 nodes") || !strings.Contains(string(out), "n3: unreachable") {
 		t.Fatal("want three erased nodes, and n3 unreachable")
 	}
 	for _, n := range []*node{stores[0], stores[1], gateway} {

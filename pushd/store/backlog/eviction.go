@@ -32,12 +32,12 @@ func (e *evictions) sample(ctx context.Context, r *Reader, info *jetstream.Strea
 	if err != nil || len(users) == 0 {
 		return
 	}
-	kept, err := r.keptOf(ctx, users)
+	limit := provision.CountLimitOf(info)
+	kept, err := r.keptOf(ctx, users, limit.Rule())
 	if err != nil {
 		return
 	}
-	limit := provision.CountLimitOf(info).Current
-	users = slices.DeleteFunc(users, func(user string) bool { return kept[user].count <= limit })
+	users = slices.DeleteFunc(users, func(user string) bool { return kept[user].count <= limit.Current })
 	cursors, err := r.cursors.Load(ctx, users...)
 	if err != nil {
 		return

@@ -117,18 +117,18 @@ func (r *Reader) countDeleted(ctx context.Context, e *expiry, info *jetstream.St
 	if err != nil {
 		return err
 	}
-	kept, err := r.keptOf(ctx, users[:min(len(users), surplusChecksMax)])
+	limit := provision.CountLimitOf(info)
+	kept, err := r.keptOf(ctx, users[:min(len(users), surplusChecksMax)], limit.Rule())
 	if err != nil {
 		return err
 	}
-	limit := provision.CountLimitOf(info).Current
 	cutoff := info.TimeStamp.Add(-info.Config.MaxAge).UnixNano()
 	full := info.Config.MaxBytes-int64(info.State.Bytes) < int64(e.largest)+info.Config.MaxBytes/20
 	for _, m := range e.next[:n] {
 		e.bytes -= m.size
 		switch {
 		case m.user == "" || m.seq <= cursors[m.user].Seq || !r.config.Belongs(m.user):
-		case kept[m.user].count > limit: // it was surplus
+		case kept[m.user].count > limit.Current: // it was surplus
 		case m.storedAt <= cutoff:
 			r.count.overAge.Add(1)
 		case full:

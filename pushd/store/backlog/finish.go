@@ -102,8 +102,13 @@ func (r *Reader) skipRemoved(ctx context.Context, q *request, p *part, l limits)
 	}
 	oldest := p.messages[0].Seq
 	start := max(oldest, l.first)
-	if p.waiting > p.copied.count && p.waiting > int64(l.rule.KeepAt(oldest)) {
-		kept, err := r.keptAfter(ctx, p.subject, start-1, l.rule)
+	rule, unchecked := l.rule, p.waiting > p.copied.count
+	if int64(rule.KeepAt(oldest)) <= l.count.Current { // the limit was raised, so limitCount would deliver the evidence of a loss
+		rule = l.count.DeliveryRule()
+		unchecked = true
+	}
+	if unchecked && p.waiting > int64(rule.KeepAt(oldest)) {
+		kept, err := r.keptAfter(ctx, p.subject, start-1, rule)
 		if err != nil {
 			return err
 		}

@@ -28,18 +28,18 @@ func (r *Reader) keptAfter(ctx context.Context, subject string, after uint64, ru
 }
 
 // keptOf describes the messages of users. Without the read copy, it searches the log only for those who are at the limit.
-func (r *Reader) keptOf(ctx context.Context, users []string) (map[string]kept, error) {
+func (r *Reader) keptOf(ctx context.Context, users []string, rule surplus.Rule) (map[string]kept, error) {
 	users = slices.Compact(slices.Sorted(slices.Values(users)))
 	queries := make([]readcopy.Query, len(users))
 	for i, user := range users {
-		queries[i] = readcopy.Query{Subject: streams.MessageSubject(false, []byte(user)), Count: 1, Bytes: 1, Kind: readcopy.Positions}
+		queries[i] = readcopy.Query{Subject: streams.MessageSubject(false, []byte(user)), Count: 1, Bytes: 1, Kind: readcopy.Positions, Rule: rule}
 	}
 	all := make(map[string]kept, len(users))
 	var unanswered, subjects []string
-	l, polledEnd := limitsOf(r.log.Info()), r.log.Info().State.LastSeq
+	polled := &r.log.Info().State
 	for i, result := range r.config.Copy.Read(ctx, queries...) {
 		switch {
-		case result.Upto == 0 || result.Upto < polledEnd:
+		case result.Upto == 0 || result.Upto < polled.LastSeq:
 			unanswered = append(unanswered, users[i])
 			subjects = append(subjects, queries[i].Subject)
 		case len(result.Messages) > 0:
@@ -48,10 +48,10 @@ func (r *Reader) keptOf(ctx context.Context, users []string) (map[string]kept, e
 	}
 	counts, err := r.client.CountMessages(ctx, subjects...)
 	for i := 0; i < len(counts) && err == nil; i++ {
-		k, keep := kept{count: int64(counts[i])}, int64(l.rule.KeepAt(l.first))
+		k, keep := kept{count: int64(counts[i])}, int64(rule.KeepAt(polled.FirstSeq))
 		switch {
 		case k.count > keep:
-			k, err = r.keptAfter(ctx, subjects[i], 0, l.rule)
+			k, err = r.keptAfter(ctx, subjects[i], 0, rule)
 		case k.count == keep:
 			_, k.oldest, err = r.client.GetFromLeader(ctx, streams.Messages, streams.NextOf(subjects[i], 0))
 		}
@@ -62,10 +62,11 @@ func (r *Reader) keptOf(ctx context.Context, users []string) (map[string]kept, e
 
 // SurplusBefore returns, by user, the position before which the log's messages are beyond inbox.messages_max.
 func (r *Reader) SurplusBefore(ctx context.Context, users []string) (map[string]uint64, error) {
-	if !provision.CountLimitOf(r.log.Info()).ByNodes {
+	limit := provision.CountLimitOf(r.log.Info())
+	if !limit.ByNodes {
 		return nil, nil
 	}
-	all, err := r.keptOf(ctx, users)
+	all, err := r.keptOf(ctx, users, limit.DeliveryRule())
 	before := make(map[string]uint64, len(all))
 	for user, k := range all {
 		before[user] = k.oldest

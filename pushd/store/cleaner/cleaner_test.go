@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/storebackup"
@@ -62,7 +63,8 @@ func TestThreeReplicasAreCleaned(t *testing.T) {
 	x.Await("the newest messages", func() bool { return slices.Equal(inboxtest.Texts(x.Fetch("busy", 0)), []string{"298", "299"}) })
 }
 
-// No node has a read copy here, so none cleans. One message beyond the limit stays as evidence of the loss.
+// No node has a read copy here, so none cleans. One message beyond the limit stays as evidence of the loss,
+// and only a backup has it.
 func TestSurplusIsIgnoredUntilItIsDeleted(t *testing.T) {
 	t.Parallel()
 	s := inboxtest.NewServer(t)
@@ -70,12 +72,15 @@ func TestSurplusIsIgnoredUntilItIsDeleted(t *testing.T) {
 	x.Fill(10, busy)
 	x.Close()
 	x = inboxtest.Open(t, s, "inbox.messages_max", "50")
-	x.Expect(x.Fetch("busy", 0), "7", "8", "9")
+	x.Expect(x.Fetch("busy", 0), "8", "9")
+	if !x.Fetch("busy", int64(x.Last()-3)).Missed {
+		t.Error("the omitted message has no gap")
+	}
 	page, err := x.Maintenance.Survey(t.Context(), maintenance.SurveyPosition{}, 100)
-	if err != nil || len(page.Rows) != 1 || page.Rows[0].Waiting != 3 {
+	if err != nil || len(page.Rows) != 1 || page.Rows[0].Waiting != 2 {
 		t.Errorf("the survey is %+v, %v", page, err)
 	}
-	due, err := x.Reminders.Unacknowledged(t.Context(), []store.Reminder{{Seq: x.Last() - 3}, {Seq: x.Last() - 2}})
+	due, err := x.Reminders.Unacknowledged(t.Context(), []store.Reminder{{Seq: x.Last() - 2}, {Seq: x.Last() - 1}})
 	if err != nil || due[0] != nil || due[1] == nil {
 		t.Errorf("the reminders are for %v, %v", due, err)
 	}
@@ -109,6 +114,7 @@ func TestServerKeepsTheLimitWhileANodeCannotApplyIt(t *testing.T) {
 	x := inboxtest.OpenWith(t, s, func(c *inboxtest.Config) {
 		c.Peers = func() (_, _ []string) { return nil, []string{"other"} }
 	}, "inbox.messages_max", "2", "inbox.trim_max", "10")
+	x.Await("the lower limit", func() bool { return provision.CountLimitOf(x.Log.Info()).Current == 2 })
 	for range 2 {
 		polled := x.Log.Info()
 		x.Await("a poll", func() bool { return x.Log.Info() != polled })
@@ -143,4 +149,28 @@ func TestCleanerThatIsHeldUpWarnsBeforeALoss(t *testing.T) {
 	release()
 	awaitStored(x, 35)
 	x.Await("the end of the warning", func() bool { return x.Cleaner.Problem() == "" })
+}
+
+func TestNodeThatLagsBehindTheCleanerNoticesTheHole(t *testing.T) {
+	t.Parallel()
+	s := inboxtest.NewServer(t)
+	x := inboxtest.Open(t, s, "inbox.messages_max", "2")
+	position := x.Store("quiet", "", "waits").Seq
+	x.Fill(10, busy)
+	x.Await("a pass", func() bool { return x.Cleaner.Clean(t.Context()) == nil })
+	var suspect atomic.Int32
+	lagging := inboxtest.OpenWith(t, s, func(c *inboxtest.Config) {
+		c.From = position
+		c.Events.Arrived = func(m *store.Message) {
+			if m.AfterHole {
+				suspect.Add(1)
+			}
+		}
+	}, "inbox.messages_max", "2")
+	lagging.Await("three messages after a hole", func() bool { return suspect.Load() == 3 })
+	got := lagging.Fetch("busy", int64(position))
+	lagging.Expect(got, "8", "9")
+	if !got.Missed {
+		t.Error("the deleted messages have no gap")
+	}
 }

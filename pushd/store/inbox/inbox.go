@@ -242,13 +242,12 @@ func (b *Inbox) Forget(user string, deleted bool) {
 }
 
 // erasedAfter is readcopy.Config.ErasedAfter.
-func (b *Inbox) erasedAfter(ctx context.Context, entry uint64) (func(subject string) bool, error) {
+func (b *Inbox) erasedAfter(ctx context.Context, entry uint64) (readcopy.Covers, error) {
 	w, err := b.Maintenance.Erasures(ctx, entry, maintenance.Recipients{})
 	if err != nil || w.Entry == 0 {
 		return nil, err
 	}
-	// An erasure covers all of its user's earlier positions, so position 1 tests only the subject.
-	return func(subject string) bool { return w.CoversCopy(1, []byte(subject)) }, nil
+	return w.CoversCopy, nil
 }
 
 // Node returns the name of this node.

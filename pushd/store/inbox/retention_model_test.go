@@ -79,8 +79,8 @@ func (m *retentionModel) write(n, earlier int) {
 		m.must(result.Err)
 		u := &m.users[i]
 		u.messages = append(u.messages, store.Message{Seq: result.Seq, Data: []byte(data)})
-		u.least = min(u.least+1, min(earlier, m.limit())+1)
-		u.most = min(u.most+1, max(earlier, m.limit())+1)
+		u.least = min(u.least+1, earlier, m.limit())
+		u.most = min(u.most+1, max(earlier, m.limit()))
 	}
 }
 
@@ -98,8 +98,8 @@ func (m *retentionModel) set(values map[string]string) {
 	}
 	for i := range m.users {
 		u := &m.users[i]
-		u.least = min(u.least, m.limit()+1)
-		u.most = min(u.most, m.limit()+1)
+		u.least = min(u.least, m.limit())
+		u.most = min(u.most, m.limit())
 	}
 }
 
@@ -156,6 +156,7 @@ func (m *retentionModel) restore() {
 	}))
 	for i := range m.users {
 		u := &m.users[i]
+		u.most++ // a restore keeps the evidence of a loss, but not the earlier limits
 		for j := range u.messages {
 			old := u.messages[j].Seq
 			u.messages[j].Seq = moved[string(u.messages[j].Data)]

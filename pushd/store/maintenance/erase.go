@@ -13,10 +13,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/store"
-	"github.com/pushfleet/pushfleet/pushd/store/provision"
-	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
-	"github.com/pushfleet/pushfleet/pushd/store/surplus"
 )
 
 // erasure is an entry of the log of erasures. The log tells each replica which deleted records to overwrite on its
@@ -63,10 +60,6 @@ func (op *Operator) Erase(ctx context.Context, user string, jobs Recipients) (do
 	if err != nil {
 		return done, err
 	}
-	done.Messages, err = op.countMessages(ctx, info, streams.MessageSubject(false, []byte(user)))
-	if err != nil {
-		return done, err
-	}
 	// A caller that hangs up must not leave deleted records that no replica overwrites. Each request has its own timeout.
 	ctx = context.WithoutCancel(ctx)
 	hash := sha256.Sum256(streams.AppendName(nil, []byte(user)))
@@ -76,7 +69,7 @@ func (op *Operator) Erase(ctx context.Context, user string, jobs Recipients) (do
 		subjects      []string
 	}{
 		{streams.Jobs, streams.JobPrefix + streams.Blank, nil}, // first, so that no job sends the user more
-		{streams.Messages, streams.GroupPrefix + streams.Blank, []string{streams.MessageSubject(false, []byte(user))}},
+		{streams.Messages, streams.GroupPrefix + streams.Blank, nil},
 		{streams.Follows, streams.FollowsPrefix + streams.Blank, []string{streams.FollowsSubject(user)}},
 		{streams.Acks, streams.AckPrefix + streams.Blank, []string{streams.AckSubject(user), streams.AckSubject(store.GroupsOf(user))}},
 	} {
@@ -91,7 +84,7 @@ func (op *Operator) Erase(ctx context.Context, user string, jobs Recipients) (do
 		case streams.Jobs:
 			err = op.leaveJobs(ctx, user, jobs)
 		case streams.Messages:
-			err = op.beginErasure(ctx, info, e.User, s.subjects[0])
+			done.Messages, err = op.eraseMessages(ctx, info, e.User, streams.MessageSubject(false, []byte(user)))
 		}
 		for _, subject := range s.subjects {
 			if err == nil {
@@ -127,46 +120,6 @@ func (op *Operator) unfollowAll(ctx context.Context, user string) (int, error) {
 	}
 	op.config.Spread(ctx, user) // for a node that misses it, see ForgetFollows and ReloadFollows in package feed
 	return len(record.Groups), nil
-}
-
-// countMessages leaves out the surplus.
-func (op *Operator) countMessages(ctx context.Context, info *jetstream.StreamInfo, subject string) (n uint64, err error) {
-	err = op.client.Retry(ctx, func(ctx context.Context) error {
-		counts, err := op.client.CountMessages(ctx, subject)
-		n = counts[0]
-		return err
-	})
-	return min(n, uint64(provision.CountLimitOf(info).Current+1)), err
-}
-
-// Limits of one query for the positions of a user's messages. A node of release 0.6.0 also sends their data.
-const (
-	positionsMax   = 4096
-	positionsBytes = 512 << 10
-)
-
-// beginErasure logs that an erasure has begun, and deletes the messages that the read copy knows. A purge would
-// stop all writes while it searches the blocks for them.
-func (op *Operator) beginErasure(ctx context.Context, info *jetstream.StreamInfo, userHash []byte, subject string) error {
-	var messages surplus.List
-	query := readcopy.Query{Subject: subject, Count: positionsMax, Bytes: positionsBytes, Kind: readcopy.Erasable}
-	for more := true; more; {
-		result := op.config.Copy.Read(ctx, query)[0]
-		for _, m := range result.Messages {
-			messages = append(messages, surplus.Message{Seq: m.Seq})
-			query.After = m.Seq
-		}
-		more = result.Left > 0
-	}
-	if _, err := op.logErasure(ctx, &erasure{User: userHash, Begun: info.State.LastSeq}); err != nil {
-		return err
-	}
-	messages = messages.Between(0, info.State.LastSeq)
-	common, err := op.config.CommonHistory(ctx, query.After)
-	for err == nil && common == query.After && len(messages) > 0 {
-		messages, err = op.client.DeleteSome(ctx, &info.State, messages)
-	}
-	return nil // the purge deletes the rest
 }
 
 // leaveJobs replaces each record of a job that lists the user.

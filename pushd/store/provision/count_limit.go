@@ -64,6 +64,15 @@ func (l CountLimit) Rule() surplus.Rule {
 	return slices.Concat(l.Raised, l.Inherited, surplus.Rule{{Keep: int32(l.Current + 1), Upto: surplus.Always}})
 }
 
+// DeliveryRule is Rule without the message that shows a loss.
+func (l CountLimit) DeliveryRule() surplus.Rule {
+	rule := l.Rule()
+	for i := range rule {
+		rule[i].Keep--
+	}
+	return rule
+}
+
 // ServerRule returns the rule whose surplus the server has deleted by itself.
 func (l CountLimit) ServerRule() surplus.Rule {
 	if !l.ByNodes {

@@ -130,7 +130,7 @@ func TestRaisingTheBoundHidesNoGap(t *testing.T) {
 	for _, knobs := range [][]string{{"inbox.messages_max", "10"}, {"inbox.messages_max", "20"}, {"inbox.messages_max", "20", "inbox.age_max", "1h"}} {
 		x = inboxtest.Open(t, s, knobs...)
 		b := x.Fetch("alice", 0)
-		x.Expect(b, "2", "3", "4", "5")
+		x.Expect(b, "3", "4", "5")
 		if !b.Missed || x.Fetch("bob", 0).Missed {
 			t.Errorf("%v: only alice has missed something: %+v", knobs, b)
 		}

@@ -13,7 +13,11 @@ import (
 // hiddenFor is longer than an erasure may take.
 const hiddenFor = time.Hour
 
-// Hide makes the reads of a subject go to the log, which has deleted its messages before Erase does.
+// Covers reports whether a message is erased.
+type Covers func(seq uint64, subject []byte) bool
+
+// Hide makes the reads of a subject consult the log of erasures, because the message log deletes messages before Erase
+// does. Reading the message log instead would stop all writes while the server searches its blocks.
 func (c *Copy) Hide(subject string) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -21,21 +25,29 @@ func (c *Copy) Hide(subject string) {
 	c.hidden[subject] = time.Now()
 }
 
-func (c *Copy) setInherited(isErased func(subject string) bool) {
+func (c *Copy) setInherited(covers Covers) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.inherited, c.opened = isErased, time.Now()
+	c.inherited = covers
 }
 
-// isHidden needs mu.
 func (c *Copy) isHidden(subject string) bool {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
 	_, hidden := c.hidden[subject]
-	return hidden || c.inherited != nil && time.Since(c.opened) < hiddenFor && c.inherited(subject)
+	return hidden
+}
+
+// pendingErasures returns a test for the erased messages that the files may still have, or nil.
+func (c *Copy) pendingErasures(ctx context.Context) (Covers, error) {
+	ctx, cancel := context.WithTimeout(ctx, streams.RequestTimeout)
+	defer cancel()
+	return c.config.ErasedAfter(ctx, c.erased.Load())
 }
 
 // erasure is a call of Erase.
 type erasure struct {
-	covers func(seq uint64, subject []byte) bool
+	covers Covers
 	upto   uint64 // it covers no later position
 	at     time.Time
 }
@@ -52,7 +64,7 @@ func (c *Copy) dropErased(b *batch) {
 
 // Erase removes the messages that the log of erasures covers up to an entry, from the files and from memory. None of them
 // lies after upto. If that fails, it deletes the whole copy. An error means that messages may still be on the disk.
-func (c *Copy) Erase(ctx context.Context, entry, upto uint64, covers func(seq uint64, subject []byte) bool) error {
+func (c *Copy) Erase(ctx context.Context, entry, upto uint64, covers Covers) error {
 	if c.config.Dir == "" {
 		return nil
 	}
@@ -75,6 +87,7 @@ func (c *Copy) Erase(ctx context.Context, entry, upto uint64, covers func(seq ui
 			return c.remove()
 		}
 	}
+	c.erased.Store(entry)
 	if c.stale.Load() || len(c.contents.segments) == 0 || c.writeLabel(c.contents.identity) != nil {
 		return c.remove()
 	}
@@ -82,7 +95,7 @@ func (c *Copy) Erase(ctx context.Context, entry, upto uint64, covers func(seq ui
 }
 
 // eraseIn writes a segment again if it has a covered message.
-func (c *Copy) eraseIn(s *segment, covers func(seq uint64, subject []byte) bool) error {
+func (c *Copy) eraseIn(s *segment, covers Covers) error {
 	file, err := s.readAt(0, s.size)
 	if err != nil {
 		return err

@@ -179,6 +179,7 @@ func (c *Copy) removeFile(path string) {
 func (c *Copy) remove() error {
 	c.tail.reset()
 	c.cleaned.Store(nil)
+	c.setInherited(nil)
 	c.release()
 	c.stale.Store(false)
 	err := os.RemoveAll(c.config.Dir)

@@ -40,8 +40,8 @@ type Config struct {
 	Dir string
 	// Erased is the last entry of the log of erasures that the replica has applied.
 	Erased uint64
-	// ErasedAfter returns a test for the subjects that were erased after an entry of that log, or nil if there are none.
-	ErasedAfter func(ctx context.Context, entry uint64) (isErased func(subject string) bool, err error)
+	// ErasedAfter returns a test for the messages that were erased after an entry of that log, or nil if there are none.
+	ErasedAfter func(ctx context.Context, entry uint64) (Covers, error)
 
 	// For tests. Zero values stand for the usual ones.
 	SegmentBytes int
@@ -61,6 +61,7 @@ type Copy struct {
 	status  atomic.Pointer[string]  // see Problem
 	failing atomic.Bool             // the files cannot be written
 	cleaned atomic.Pointer[Cleaned] // may be nil
+	erased  atomic.Uint64           // the last entry of the log of erasures whose messages the files no longer have
 
 	writing  sync.Mutex // held while files change; guards the next two fields
 	closed   bool       // the files may belong to another Copy now
@@ -69,10 +70,8 @@ type Copy struct {
 	mu       sync.RWMutex // for changing the following fields, which also needs writing
 	contents contents
 	hidden   map[string]time.Time // subjects that are being erased, and since when; needs only mu
-	// inherited reports whether a subject's erasure was unfinished when the files were opened. It may be nil. Such a
-	// subject stays hidden for hiddenFor.
-	inherited func(subject string) bool
-	opened    time.Time
+	// inherited covers the erasures that were unfinished when the files were opened. It may be nil.
+	inherited Covers
 }
 
 // contents is what the files hold. The zero value is a copy that cannot answer.
@@ -113,7 +112,9 @@ func New(client *streams.Client, log *msglog.Log, config Config, storeNodes func
 	if config.Disk == nil {
 		config.Disk = diskOf
 	}
-	return &Copy{client: client, log: log, config: config, storeNodes: storeNodes, wake: make(chan struct{}, 1), hidden: map[string]time.Time{}}
+	c := &Copy{client: client, log: log, config: config, storeNodes: storeNodes, wake: make(chan struct{}, 1), hidden: map[string]time.Time{}}
+	c.erased.Store(config.Erased)
+	return c
 }
 
 // identityOf changes when a stream may have lost or changed old messages in another way than by its limits, as after
@@ -144,6 +145,7 @@ type Query struct {
 	// Count and Bytes limit Result.Messages. The last message may exceed Bytes.
 	Count, Bytes int
 	Kind         Kind
+	Rule         surplus.Rule // nil stands for the rule of the store
 }
 
 // Kind says what a Query returns.
@@ -153,7 +155,7 @@ type Kind uint8
 const (
 	Messages  Kind = iota // those that the store keeps
 	Positions             // the same, but only Message.Seq may be set
-	// Erasable is like Positions, with the surplus that the log may still have. It also answers for a hidden subject.
+	// Erasable is like Positions, with the surplus that the log may still have. It ignores Hide.
 	Erasable
 )
 
@@ -170,20 +172,29 @@ type Result struct {
 type request struct {
 	Query
 	identity uint64
-	rule     surplus.Rule
+	erased   Covers // set by the node that answers; may be nil
 }
 
 // answer reads from this node's files.
-func (c *Copy) answer(r *request) Result {
+func (c *Copy) answer(ctx context.Context, r *request) Result {
+	var err error
+	if r.Kind != Erasable && c.isHidden(r.Subject) {
+		r.erased, err = c.pendingErasures(ctx)
+		if err != nil {
+			return Result{}
+		}
+	}
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	have := &c.contents
 	head, complete := c.tail.head(have.upto)
-	if have.identity != r.identity || r.After > head.upto || r.Kind != Erasable && c.isHidden(r.Subject) || c.stale.Load() {
+	if have.identity != r.identity || r.After > head.upto || c.stale.Load() {
 		return Result{}
 	}
 	if r.Kind == Erasable {
-		r.rule = c.deletedRule(c.log.Info())
+		r.Rule = c.deletedRule(c.log.Info())
+	} else if r.erased == nil && c.inherited != nil && c.inherited(1, []byte(r.Subject)) { // an erasure covers all earlier positions
+		r.erased = c.inherited
 	}
 	result, err := have.read(r, &head)
 	result.Complete = complete
@@ -198,7 +209,9 @@ func (c *Copy) answer(r *request) Result {
 func (c *contents) read(r *request, head *batch) (Result, error) {
 	after, hash := max(r.After, c.first-1), hashOf(r.Subject)
 	var counter surplus.Counter
-	wanted := func(seq uint64) bool { return seq > after && counter.Keeps(r.rule, seq) }
+	wanted := func(seq uint64) bool {
+		return seq > after && counter.Keeps(r.Rule, seq) && (r.erased == nil || !r.erased(seq, []byte(r.Subject)))
+	}
 	blocks := []*block{head.find(hash, r.Subject, wanted)} // the newest first
 	found := len(blocks[0].entries)
 	for _, s := range slices.Backward(c.segments) {

@@ -4,6 +4,7 @@ package readcopy_test
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
@@ -406,4 +407,39 @@ func TestErasureDeletesByPosition(t *testing.T) {
 		t.Errorf("%d of %d messages were deleted by position: %v", n, done.Messages, err)
 	}
 	w.compare("erased")
+}
+
+// A purge, or a read of the log, would stop all writes while the server searches its blocks for the user.
+func TestErasureOfAnActiveUserDoesNotSearchTheLog(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1, "inbox.messages_max", "3")
+	w.write(300)
+	w.awaitCopy()
+	x := w.node
+	purges, err := x.Client.Conn.SubscribeSync("$JS.API.STREAM.PURGE." + streams.Messages)
+	if err != nil {
+		t.Fatal(err)
+	}
+	eraser := maintenance.New(x.Client, x.Acks, maintenance.Config{Copy: x.Copy, CommonHistory: func(ctx context.Context, last uint64) (uint64, error) {
+		w.plain.Fill(1, name) // arrives just before the deletions
+		return x.Log.CommonHistory(ctx, last)
+	}})
+	x.Forget(name(0), false)
+	done, err := eraser.Erase(t.Context(), name(0), maintenance.Recipients{})
+	if n, _, _ := purges.Pending(); err != nil || n > 0 || done.Messages != 3 {
+		t.Fatalf("erased %d messages with %d purges: %v", done.Messages, n, err)
+	}
+	w.plain.Expect(w.plain.Fetch(name(0), 0), "0")
+	expectNewMessage := func() {
+		t.Helper()
+		var got readcopy.Result
+		x.Await("an answer of the copy", func() bool {
+			got = x.Copy.Read(t.Context(), readcopy.Query{Subject: streams.MessageSubject(false, []byte(name(0))), Count: 10, Bytes: 1000})[0]
+			return got.Upto >= w.plain.Last()
+		})
+		x.Expect(&store.Batch{Messages: got.Messages}, "0")
+	}
+	expectNewMessage()
+	w.readErasures()()
+	expectNewMessage()
 }

@@ -35,14 +35,17 @@ func (c *Copy) Read(ctx context.Context, queries ...Query) []Result {
 	rule := provision.CountLimitOf(info).Rule()
 	for i, q := range queries {
 		q.After = max(q.After, max(1, info.State.FirstSeq)-1)
-		requests[i] = request{Query: q, identity: identity, rule: rule}
+		if q.Rule == nil {
+			q.Rule = rule
+		}
+		requests[i] = request{Query: q, identity: identity}
 	}
 	if c.config.Dir == "" {
 		c.ask(ctx, requests, results)
 		return results
 	}
 	for i := range requests {
-		results[i] = c.answer(&requests[i])
+		results[i] = c.answer(ctx, &requests[i])
 	}
 	return results
 }
@@ -71,7 +74,7 @@ func (c *Copy) Serve(ctx context.Context, node string) error {
 		requests, err := c.client.Conn.QueueSubscribe(subjectOf(node), "copy", func(m *nats.Msg) {
 			var result Result
 			if r, ok := decodeRequest(m.Data); ok {
-				result = c.answer(&r)
+				result = c.answer(ctx, &r)
 			}
 			if m.Respond(result.encode()) != nil { // too large
 				_ = m.Respond(new(Result).encode())
@@ -93,9 +96,9 @@ func appendUints(dst []byte, numbers ...uint64) []byte {
 }
 
 func (r *request) encode() []byte {
-	body := appendUints(nil, r.identity, r.After, uint64(r.rule.KeepAt(surplus.Always)), uint64(r.Count), uint64(r.Bytes))
+	body := appendUints(nil, r.identity, r.After, uint64(r.Rule.KeepAt(surplus.Always)), uint64(r.Count), uint64(r.Bytes))
 	body = appendUints(appendBytes(body, r.Subject), uint64(r.Kind))
-	for _, l := range r.rule {
+	for _, l := range r.Rule {
 		body = appendUints(body, uint64(l.Keep), l.Upto)
 	}
 	return body
@@ -111,12 +114,12 @@ func decodeRequest(body []byte) (r request, ok bool) {
 	r.Bytes = int(size())
 	r.Subject = string(d.bytes())
 	if len(d.rest) == 0 {
-		r.rule = surplus.Rule{{Keep: keep, Upto: surplus.Always}}
+		r.Rule = surplus.Rule{{Keep: keep, Upto: surplus.Always}}
 		return r, !d.failed
 	}
 	r.Kind = Kind(d.uint())
 	for len(d.rest) > 0 {
-		r.rule = append(r.rule, surplus.Limit{Keep: size(), Upto: d.uint()})
+		r.Rule = append(r.Rule, surplus.Limit{Keep: size(), Upto: d.uint()})
 	}
 	return r, !d.failed
 }
