@@ -199,6 +199,9 @@ func refusalHint(e *keeperapi.Error, need keeperapi.Role) string {
 		if strings.Contains(e.Refused[0].Reason, "the guard already fails") {
 			return "  nothing was changed; wait until pushctl status is healthy, or set the guard above the current level"
 		}
+		if reason := e.Refused[0].Reason; strings.Contains(reason, "inbox.trim_max") || strings.Contains(reason, "for all nodes at once") {
+			return "" // a limit of the store has no scope, and the reason names the next command
+		}
 		return "  nothing was changed; choose another value, or exclude these nodes with --on SCOPE"
 	case keeperapi.CodeFrozen:
 		return "  list freezes      pushctl knob freezes\n  unfreeze          pushctl knob thaw NAME     NAME as listed, or '*' for all"

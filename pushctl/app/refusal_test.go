@@ -19,6 +19,12 @@ func TestOnlyRefusalsByNodesSuggestAScope(t *testing.T) {
 	if hint := refusalHint(e, keeperapi.RoleAdmin); !strings.Contains(hint, "--on SCOPE") {
 		t.Errorf("for a value: %q", hint)
 	}
+	for _, reason := range []string{"the lower limit would delete up to 5 messages, and inbox.trim_max allows 0", "inbox.age_max can only be set permanently and for all nodes at once"} {
+		e.Refused[0].Reason = reason
+		if hint := refusalHint(e, keeperapi.RoleAdmin); hint != "" {
+			t.Errorf("for a limit of the store: %q", hint)
+		}
+	}
 }
 
 func TestPlaintextRequestToAKeeperWithTLS(t *testing.T) {
