@@ -10,7 +10,9 @@ pushd:
   # Request and limit. A quarter is for queued messages, a sixteenth for the
   # store's read cache, and half is the soft limit of the Go heap.
   memoryMiB: 2048
-  storage: 10Gi # enough for 2 GiB of messages; a full store needs 4 times inbox.bytes_max (4 GiB) plus 2 GiB
+  # 4 times inbox.bytes_max (4 GiB), plus 2 GiB. "": 18Gi on install; upgrades keep the size, which cannot change.
+  # With secrets.create: false, Helm may not see the cluster, and "" stays 10Gi: set 18Gi before you install.
+  storage: ""
   storageClass: ""
   # Must cover store.waitSeconds, the knob drain.window (5 s), and 15 s to spare.
   terminationGracePeriodSeconds: 120

@@ -5,6 +5,8 @@ package e2e
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -175,4 +177,54 @@ func TestMonitoring(t *testing.T) {
 	if out, err := exec.Command("promtool", "check", "rules", file).CombinedOutput(); err != nil || strings.Contains(string(out), " 0 rules") {
 		t.Errorf("%v\n%s", err, out)
 	}
+}
+
+// installedCluster returns the address of an API server whose only object is the StatefulSet of the nodes.
+func installedCluster(t *testing.T, storage string) string {
+	responses := map[string]string{
+		"/version": `{"major":"1","minor":"30","gitVersion":"v1.30.0"}`,
+		"/api":     `{"versions":["v1"]}`,
+		"/apis/apps/v1/namespaces/ns/statefulsets/p-pushd": `{"apiVersion":"apps/v1","kind":"StatefulSet",
+			"spec":{"volumeClaimTemplates":[{"spec":{"resources":{"requests":{"storage":"` + storage + `"}}}}]}}`,
+	}
+	var groups []string
+	for group, kinds := range map[string]string{"": "Secret ConfigMap Service ServiceAccount", "apps": "StatefulSet", "batch": "Job CronJob",
+		"rbac.authorization.k8s.io": "Role RoleBinding", "policy": "PodDisruptionBudget", "networking.k8s.io": "NetworkPolicy"} {
+		path := "/api/v1"
+		if group != "" {
+			path = "/apis/" + group + "/v1"
+			groups = append(groups, fmt.Sprintf(`{"name":"%s","versions":[{"groupVersion":"%[1]s/v1","version":"v1"}]}`, group))
+		}
+		var resources []string
+		for kind := range strings.FieldsSeq(kinds) {
+			resources = append(resources, fmt.Sprintf(`{"name":"%ss","kind":%q,"namespaced":true}`, strings.ToLower(kind), kind))
+		}
+		responses[path] = `{"resources":[` + strings.Join(resources, ",") + `]}`
+	}
+	responses["/apis"] = `{"groups":[` + strings.Join(groups, ",") + `]}`
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		body, ok := responses[r.URL.Path]
+		if !ok {
+			http.NotFound(w, r)
+			return
+		}
+		w.Header().Set("Content-Type", "application/json")
+		_, _ = w.Write([]byte(body))
+	}))
+	t.Cleanup(server.Close)
+	return server.URL
+}
+
+func TestOnlyNewInstallationsGetTheLargerVolume(t *testing.T) {
+	f := func(want string, args ...string) {
+		t.Helper()
+		text, err := helm(t, append([]string{"template", "p", "--namespace=ns", "--set=image.repository=r", "--show-only=templates/pushd.yaml"}, args...)...)
+		if err != nil || !strings.Contains(text, `storage: "`+want+`"`) {
+			t.Errorf("%v: want %s, got %v\n%s", args, want, err, text)
+		}
+	}
+	f("18Gi")
+	f("50Gi", "--set=pushd.storage=50Gi")
+	f("10Gi", "--set=secrets.create=false")
+	f("7Gi", "--dry-run=server", "--is-upgrade", "--disable-openapi-validation", "--kube-apiserver="+installedCluster(t, "7Gi"))
 }

@@ -118,6 +118,14 @@ requests: {cpu: {{ quote .cpu }}, memory: {{ int .memoryMiB }}Mi}
 limits: {memory: {{ int .memoryMiB }}Mi}
 {{- end }}
 
+{{/* A claim template cannot change. Tools that render without a cluster need secrets.create=false, and keep the size of chart 0.6.0. */}}
+{{- define "pushfleet.nodeStorage" -}}
+{{- $size := ternary "18Gi" "10Gi" .Values.secrets.create }}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-pushd" .Release.Name) }}
+{{- range dig "spec" "volumeClaimTemplates" list $live }}{{ $size = .spec.resources.requests.storage }}{{ end }}
+{{- .Values.pushd.storage | default $size }}
+{{- end }}
+
 {{/* Volumes outlive their pods. Deleting them on a scale-down would make --replicas=0 erase the fleet. */}}
 {{- define "pushfleet.claim" -}}
 - apiVersion: v1

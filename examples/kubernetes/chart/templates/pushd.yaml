@@ -116,4 +116,4 @@ spec:
         {{- range $i, $name := $values.extraSecrets }}
         - {name: extra-{{ $i }}, secret: {secretName: {{ quote $name }}, defaultMode: 288}}
         {{- end }}
-  volumeClaimTemplates: {{- include "pushfleet.claim" $values | nindent 4 }}
+  volumeClaimTemplates: {{- include "pushfleet.claim" (dict "storage" (include "pushfleet.nodeStorage" .) "storageClass" $values.storageClass) | nindent 4 }}
