@@ -64,5 +64,15 @@ func TestCountLimitThroughUpgradeAndRollback(t *testing.T) {
 		use(n, false)
 		use(gateway(n.T, bin), true)
 	})
+	phase("the step that the guide gives for a rollback", old, func(n *testprogram.Node) {
+		n.Eventually("the knobs to be accepted", func() bool {
+			_, err := n.Ctl(old, "--keeper", keeper, "knob", "set", "inbox.messages_max", "3", "inbox.trim_max", "1000", "--now", "--all", "--why", "rollback")
+			return err == nil
+		})
+		n.Eventually("the server to apply the limit", func() bool {
+			return strings.Count(n.Get("/v1/groups/room/messages"), `"id":"m`) == 3
+		})
+		use(n, true)
+	})
 	phase("second upgrade", bin, func(n *testprogram.Node) { use(n, true) })
 }
