@@ -5,6 +5,11 @@ turnover. The limits on count and size delete messages, and in the last fifth of
 Each node has a control group with a memory limit, so this needs root. Prints a table in Markdown, and writes a plot.
 Exits with 1 if a message was refused, or a quiet user has lost one.
 
+With --measure, most of each turnover is written at full speed, with a sixteenth for rooms, and is not measured. Each
+node may use 4 GiB more meanwhile, as for the first filling. The older blocks have fewer holes than in a real chat. The
+erasure and the lower age fall into the short measured part, so its CPU time is higher than that of a whole turnover.
+
+  scripts/bench/aged.py --measure 45 --bytes 4000     2 GiB, in a fraction of the time
   scripts/bench/aged.py                           2 GiB: about 3.2 hours, and up to 8 GiB of disk for each replica
   scripts/bench/aged.py --size 48                 about 5 minutes; in a smaller store, nothing gets old enough to expire
   scripts/bench/aged.py --replicas 3 --pushd /tmp/old/pushd
@@ -18,10 +23,12 @@ import os
 import random
 import re
 import socket
+import statistics
 import subprocess
 import sys
 import tempfile
 import time
+from collections import deque
 from collections.abc import Callable
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, closing, suppress
@@ -31,12 +38,15 @@ from pathlib import Path
 
 sys.dont_write_bytecode = True
 sys.path.insert(0, str(Path(__file__).resolve().parent / "peers"))
-from confine import Group, preferred
+from confine import UNIFIED, Group, preferred
 from prepare import isolate
-from returning import Centrifugo, Node, Process, Redis, cpu, post, root, wait
+from returning import Centrifugo, Node, Process, Redis, cpu, is_idle, post, root, wait
 
 TURNOVERS, SAMPLES, TICK = 3, 30, 0.05  # samples per turnover; seconds between two batches, and between two visits
 OVERHEAD, ROOM_MESSAGES, USER_MESSAGES = 170, 100, 5  # bytes that the store adds to a message; messages per receiver
+FILL_BYTES, FILL_WRITERS = 1 << 20, 3  # of one request at full speed; concurrent requests
+FILL_MEMORY = 4096  # further MiB at full speed, because the server keeps the blocks of the last 10 s
+SETTLE_MAX = 60  # seconds for the background work that follows writes at full speed
 AT_ONCE = "--now", "--all", "--why", "benchmark"
 Target = tuple[str, str]  # "user" or "group", and a name
 
@@ -60,6 +70,13 @@ def call(port: int, method: str, path: str) -> tuple[int, bytes]:
     return 0, b""
 
 
+def limit_memory(group: Group, mib: int) -> bool:
+    with suppress(OSError):  # the kernel has not freed enough of the page cache yet
+        (group.memory / ("memory.max" if UNIFIED else "memory.limit_in_bytes")).write_text(str(mib << 20))
+        return True
+    return False
+
+
 class Pushfleet:
     def __init__(self, options: argparse.Namespace, folder: Path, cleanup: ExitStack) -> None:
         self.pushctl = Path(options.pushd).with_name("pushctl")
@@ -78,8 +95,17 @@ class Pushfleet:
         target = ["--keeper", "127.0.0.1:17490"] if words[0] == "knob" else ["--node", f"{self.nodes[0].state}.sock"]
         subprocess.run([str(self.pushctl), *target, *words], check=True, stdout=subprocess.DEVNULL)
 
+    def set_memory(self, mib: int) -> None:
+        """Gives the nodes another memory limit, as soon as they fit into it."""
+        self.control("knob", "set", "gc.memory_limit", f"{mib // 2}MiB", *AT_ONCE)
+        deadline = time.monotonic() + SETTLE_MAX
+        for node in self.nodes:
+            while resident_mib(node) > mib * 3 / 4 and time.monotonic() < deadline:
+                time.sleep(0.2)
+            wait("the memory limit", partial(limit_memory, node.group, mib))
+
     def store(self, targets: list[Target], data: str) -> int:
-        body = "".join(json.dumps({kind: name, "class": "stored", "data": data}) + "\n" for kind, name in targets)
+        body = "".join(f'{{"{kind}":"{name}","class":"stored","data":"{data}"}}\n' for kind, name in targets)
         return int(post(random.choice(self.nodes).port + 1, "/v1/publish?wait=30s", body.encode()).get("stored", 0))
 
     def visit(self, user: int, room: str) -> bool:
@@ -111,6 +137,12 @@ class CentrifugoWithRedis:
         cleanup.callback(self.server.kill)
         self.processes: list[Process] = [self.server, redis]
         wait("Centrifugo", lambda: self.server.store(["first"]))
+
+    def control(self, *words: str) -> None:
+        """Centrifugo has neither knobs nor erasures."""
+
+    def set_memory(self, mib: int) -> None:
+        """Redis cannot give memory back."""
 
     def store(self, targets: list[Target], data: str) -> int:
         commands = [{"publish": {"channel": name, "data": data}} for _, name in targets]
@@ -151,6 +183,10 @@ class Chat:
         self.data = "x" * options.bytes
         self.users = options.messages // USER_MESSAGES
         self.rooms = max(1, options.messages // 20 // ROOM_MESSAGES)
+        self.filled = itertools.count()
+        self.quiet_names = itertools.count(self.users)
+        self.quiet: deque[int] = deque(maxlen=SAMPLES // 2 + 1)  # the users who have not returned yet
+        self.failed = False
 
     def skewed(self, count: int) -> int:
         """A hundredth of the numbers gets a tenth of the draws."""
@@ -165,11 +201,46 @@ class Chat:
     def either(self) -> Target:
         return self.random.choice([self.user, self.room])()
 
-    def fill(self) -> None:
-        targets = (self.user() if i % 16 else ("group", f"room-{i // 16 % self.rooms}") for i in range(self.options.messages))
-        while batch := list(itertools.islice(targets, 1000)):
-            if self.server.store(batch, self.data) != len(batch):
-                sys.exit("a message was refused while the store was filled")
+    def control(self, *words: str) -> None:
+        try:
+            self.server.control(*words)
+        except subprocess.CalledProcessError as error:
+            print(error, file=sys.stderr)
+            self.failed = True
+
+    def set_age(self, age: str) -> None:
+        self.control("knob", "set", *AT_ONCE, "inbox.age_max", age)
+
+    def add_quiet_user(self) -> None:
+        self.quiet.append(next(self.quiet_names))
+        self.server.store([("user", f"user-{self.quiet[-1]}")], self.data)
+
+    def settle(self, seconds_max: float) -> None:
+        deadline = time.monotonic() + seconds_max
+        wait("idle servers", lambda: is_idle(self.server.processes) or time.monotonic() > deadline)
+
+    def fill(self, share: float) -> None:
+        """Writes a share of the store at full speed. That is an overload, so refused messages are only made up for."""
+        self.server.set_memory(self.options.memory + FILL_MEMORY)
+        began, refused = time.monotonic(), 0
+        with ThreadPoolExecutor(FILL_WRITERS) as writers:
+            for _ in range(SAMPLES):
+                self.add_quiet_user()
+                missing = round(share * self.options.messages * 16 / 15 / SAMPLES)
+                while missing > 0:
+                    targets = [self.user() if i % 16 else ("group", f"room-{i // 16 % self.rooms}") for i in itertools.islice(self.filled, missing)]
+                    size = FILL_BYTES // (self.options.bytes + OVERHEAD) + 1
+                    missing -= sum(writers.map(partial(self.server.store, data=self.data), (targets[i:i + size] for i in range(0, missing, size))))
+                    refused += missing
+                    if refused > self.options.messages:
+                        sys.exit("the store keeps refusing messages")
+                    for process in self.server.processes:
+                        process.check()
+        written = time.monotonic()
+        self.settle(SETTLE_MAX)
+        self.server.set_memory(self.options.memory)
+        self.settle(10)
+        print(f"Wrote {share:.0%} of the store in {written - began:.0f} s, with {refused} refusals, and rested for {time.monotonic() - written:.0f} s.", file=sys.stderr)
 
     def write(self, targets: list[Target], due: float) -> tuple[int, float]:
         return len(targets) - self.server.store(targets, self.data), time.monotonic() - due
@@ -191,28 +262,31 @@ class Chat:
         return Sample(cost, max(map(resident_mib, self.server.processes)), self.server.disk() / 2**20, max(waits) * 1e3, sum(refused), failed)
 
     def turnover(self, number: int) -> list[Sample]:
-        """Each sample has a quiet user, who returns half a turnover later."""
-        age = ["knob", "set", *AT_ONCE, "inbox.age_max"]
-        commands = {0: [*age, "72h"], SAMPLES // 3: ["erase", f"user-{10 + number}"],
-                    SAMPLES * 4 // 5: [*age, f"{max(60, 0.8 * self.options.turnover):.0f}s"]}
+        """Each sample has a quiet user, who returns up to half a turnover later."""
+        began, seconds = time.monotonic(), min(self.options.measure, self.options.turnover)
+        if seconds < self.options.turnover:
+            self.fill(1 - seconds / self.options.turnover)
         samples = []
         running: list[Future[None]] = []
         for i in range(SAMPLES):
-            if i in commands and isinstance(self.server, Pushfleet):
-                running.append(self.pool.submit(self.server.control, *commands[i]))
-            quiet = self.users + number * SAMPLES + i
-            self.server.store([("user", f"user-{quiet}")], self.data)
-            samples.append(self.sample(self.options.turnover / SAMPLES, self.either, True))
-            returning = quiet - SAMPLES // 2
-            samples[-1].lost = int(returning >= self.users and not self.server.has_message(returning))
-        for command in running:
-            command.result()
+            if i == SAMPLES // 3:
+                running.append(self.pool.submit(self.control, "erase", f"user-{10 + number}"))
+            if i == SAMPLES * 4 // 5:  # what is older than this turnover expires at once
+                running.append(self.pool.submit(self.set_age, f"{max(60, time.monotonic() - began):.0f}s"))
+            self.add_quiet_user()
+            samples.append(self.sample(seconds / SAMPLES, self.either, True))
+            samples[-1].lost = int(not self.server.has_message(self.quiet[0]))
+        self.set_age("72h")
+        while not all(command.done() for command in running):  # writes must not wait for the rest of the erasure either
+            rest = self.sample(1, self.either, True)
+            samples[-1].wait = max(samples[-1].wait, rest.wait)
+            samples[-1].refused += rest.refused
         return samples
 
 
 def row(name: str, samples: list[Sample]) -> None:
-    cells = [name, f"{sum(s.cpu for s in samples) / len(samples):.0f} µs", f"{max(s.memory for s in samples):.0f} MiB",
-             f"{max(s.disk for s in samples):.0f} MiB", f"{max(s.wait for s in samples):.0f} ms",
+    cells = [name, f"{sum(s.cpu for s in samples) / len(samples):.0f} µs", f"{statistics.median(s.cpu for s in samples):.0f} µs",
+             f"{max(s.memory for s in samples):.0f} MiB", f"{max(s.disk for s in samples):.0f} MiB", f"{max(s.wait for s in samples):.0f} ms",
              sum(s.refused for s in samples), sum(s.failed_visits for s in samples), sum(s.lost for s in samples)]
     print("|", " | ".join(map(str, cells)), "|", flush=True)
 
@@ -236,6 +310,7 @@ def main() -> None:
     p.add_argument("--size", type=int, default=2048, help="inbox.bytes_max in MiB (2048)")
     p.add_argument("--rate", type=int, default=1000, help="messages per second (1000)")
     p.add_argument("--bytes", type=int, default=1000, help="size of a message (1000)")
+    p.add_argument("--measure", type=float, default=float("inf"), metavar="SECONDS", help="measure only this much of each turnover (all of it)")
     p.add_argument("--replicas", type=int, choices=[1, 3], default=1)
     p.add_argument("--memory", type=int, default=1024, help="memory limit of each node in MiB (1024)")
     p.add_argument("--pushd", type=os.path.abspath, default=str(root / "bin/pushd"), help="pushctl must be in the same folder")
@@ -246,23 +321,26 @@ def main() -> None:
     options.turnover = options.messages / (options.rate / 2)  # seconds; a message to a full room takes no further space
     isolate()
     options.plot.parent.mkdir(parents=True, exist_ok=True)
-    print(f"Each turnover takes {options.turnover / 60:.1f} minutes.", file=sys.stderr)
+    print(f"At this rate, a whole turnover takes {options.turnover / 60:.1f} minutes.", file=sys.stderr)
     with ExitStack() as cleanup:
         folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory()))
         server = CentrifugoWithRedis(options, folder, cleanup) if options.centrifugo else Pushfleet(options, folder, cleanup)
         cleanup.enter_context(preferred())
         chat = Chat(options, server, cleanup.enter_context(ThreadPoolExecutor(128)))
-        chat.fill()
-        print("| Phase | CPU per message | Memory | Disk | Slowest write | Refused | Failed visits | Lost |\n|---|" + "--:|" * 7)
+        chat.fill(1)
+        print("| Phase | CPU per message | Median | Memory | Disk | Slowest write | Refused | Failed visits | Lost |\n|---|" + "--:|" * 8)
         samples = []
         for number in range(TURNOVERS):
             samples += chat.turnover(number)
             row(f"Turnover {number + 1}", samples[-SAMPLES:])
             options.plot.write_text(plot(samples))
-        for name, target in ("Only writes to users", chat.user), ("Only writes to full rooms, with cleaning", chat.room):
-            samples.append(chat.sample(max(5, options.turnover / 20), target, False))
-            row(name, samples[-1:])
-    sys.exit(any(sample.refused or sample.lost for sample in samples))
+        chat.fill(0.5)  # replaces what has expired, because a full store is cleaned most often
+        for name, target in ("Only writes to users", chat.user), ("Only writes to full rooms", chat.room):
+            # A sixteenth of the store takes two passes of the cleaner. The median shows the cost between them.
+            phase = [chat.sample(1, target, False) for _ in range(max(5, round(options.messages / 16 / options.rate)))]
+            row(name, phase)
+            samples += phase
+    sys.exit(chat.failed or any(sample.refused or sample.lost for sample in samples))
 
 
 if __name__ == "__main__":
