@@ -220,7 +220,7 @@ probe-release: ## let the probes support a Go release, as in RELEASE=go1.28.0, a
 	@GEN_LAYOUT=1 scripts/test-go-releases.sh $(RELEASE)
 
 record-drills: ## record incidents on real nodes for the tests of internal/impact, and replay them; takes 4 minutes
-	$(GO) test -trimpath -count=1 -tags $(TIERS) ./internal/impact/drills
+	$(GO) test -trimpath -count=1 -tags $(TIERS) ./internal/impact/drills -drills.into $(CURDIR)/internal/impact/testdata
 	$(GO) test -trimpath -count=1 ./internal/impact
 
 dashboards-png: build $(RENDER)/node_modules/.package-lock.json ## screenshots of the dashboards, from a fleet that runs for 4 minutes on an idle machine

@@ -5,11 +5,14 @@
 package drills
 
 import (
+	"cmp"
 	"compress/gzip"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"net"
 	"os"
+	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -20,6 +23,8 @@ import (
 
 // The steps before a drill begins, until it ends, and in all. TestDrills in package impact has the same values.
 const beginStep, endStep, lastStep = 14, 26, 38
+
+var folder = flag.String("drills.into", "", "the folder for the recordings; by default they are discarded")
 
 // A drill changes the world, and returns the function that undoes the change.
 type drill struct {
@@ -117,7 +122,7 @@ func TestRecord(t *testing.T) {
 // record writes a line for each step, with the readings of all nodes cut to that step.
 func record(t *testing.T, name string, d drill) {
 	w := newWorld(t, d.nodes)
-	file, err := os.Create("../testdata/" + name + ".jsonl.gz")
+	file, err := os.Create(filepath.Join(cmp.Or(*folder, t.TempDir()), name+".jsonl.gz"))
 	w.must(err)
 	defer file.Close()
 	compressed := gzip.NewWriter(file)
