@@ -70,7 +70,7 @@ func (s *Service) Served() int64 { return max(0, s.Users-s.Unserved-s.Silent) }
 
 // Untimely returns the share of the owed messages that were lost, were late or are overdue, over 1, 10 or 100 s.
 func (s *Service) Untimely(seconds int) float64 {
-	return s.shareOfOwed(s.Owed.Of(seconds)-s.Timely.Of(seconds), seconds)
+	return s.shareOfOwed(max(s.Lost.Of(seconds), s.Owed.Of(seconds)-s.Timely.Of(seconds)), seconds)
 }
 
 // LostShare returns the share of the owed messages that were lost, over 1, 10 or 100 s.

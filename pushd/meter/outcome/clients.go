@@ -7,6 +7,8 @@ import (
 	"math"
 	"math/bits"
 	"net/netip"
+
+	"github.com/pushfleet/pushfleet/pushd/meter/service"
 )
 
 // Client identifies a client across its connections. User is empty if it is not known.
@@ -33,10 +35,10 @@ func (c Client) source() string {
 
 func (c Client) bit() uint16 { return uint16(c.hash() >> 16) }
 
-// FleetHash is the same for a named user at all addresses and on all nodes.
+// FleetHash is the same for a named user at all addresses, on all nodes, and in the census.
 func (c Client) FleetHash() uint32 {
 	if c.User != "" && !c.Anonymous {
-		c.Addr = netip.Addr{}
+		return service.Hash(c.User)
 	}
 	return c.hash()
 }

@@ -35,6 +35,7 @@ type population struct {
 type Member struct {
 	User      uint32 // the result of Hash
 	Transport push.Proto
+	Anonymous bool // each of its sessions has another User
 	state     pushdapi.UserState
 	Client    string
 	Addr      netip.Addr
@@ -94,15 +95,24 @@ func (c *Census) Leave(app uint8, conn uint64) {
 	c.apps[app].remove(conn)
 }
 
-// Pause is Leave for a client that will poll again. Its user counts until the given time.
+// Pause is Leave for a client that will poll again. A named user counts until the given time.
 func (c *Census) Pause(app uint8, conn uint64, until uint32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	p := c.apps[app]
-	if m, sampled := p.sample[conn]; sampled {
+	if m, sampled := p.sample[conn]; sampled && !m.Anonymous {
 		p.paused[m.User] = pausedMember{m, until}
 	}
 	p.remove(conn)
+}
+
+// Refuse ends the pause of a user whose next poll was refused.
+func (c *Census) Refuse(user uint32) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, p := range c.apps {
+		delete(p.paused, user)
+	}
 }
 
 func (p *population) remove(conn uint64) {
@@ -114,6 +124,19 @@ func (p *population) remove(conn uint64) {
 type Count struct {
 	pushdapi.Online
 	Sampled []pushdapi.SampledUser // without the name of the application
+}
+
+// Connected returns a sketch of an application's users without those who are known to have left. A full sketch stands
+// for more users than it lists, so it stays whole until all of them have left.
+func (c Count) Connected(sketch pushdapi.Numbers) pushdapi.Numbers {
+	rest := slices.DeleteFunc(slices.Clone(sketch), func(user uint32) bool {
+		i, found := slices.BinarySearchFunc(c.Sampled, user, func(u pushdapi.SampledUser, user uint32) int { return cmp.Compare(u.Hash, user) })
+		return !found && (i < len(c.Sampled) || c.Users == int64(len(c.Sampled)))
+	})
+	if len(rest) > 0 && pushdapi.SketchCount(sketch) > float64(len(sketch)) {
+		return sketch
+	}
+	return rest
 }
 
 // Count returns the users of each application that has any.
@@ -171,7 +194,7 @@ func countMembers(members []Member, weight float64, online pushdapi.Online) Coun
 	return count
 }
 
-// Hash returns a user's hash for a Census, which is the same on all nodes. It is FNV-1a with a final mix, because an
+// Hash returns a user's hash, which is the same on all nodes. It is FNV-1a with a final mix, because an
 // upgrade computes it for every connection.
 func Hash(user string) uint32 {
 	h := uint64(14695981039346656037)

@@ -1,7 +1,6 @@
 package service
 
 import (
-	"maps"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -12,11 +11,15 @@ const (
 	catchUpMS = 1000
 	// slowMS is the time within which a second late answer shows a slow client, and for which that answer counts.
 	slowMS = 30_000
+	// For watchMS after a late answer, a client is checked every recheckMS. Heartbeats are too rare to meet its next stall.
+	watchMS   = 15_000
+	recheckMS = 4000
+	checksMax = 1000 // in one sweep, so that many clients which wake together do not hold up the loop
 )
 
 // Wakes tells the slow clients of a loop from the absent ones. Both are overdue with an answer. A phone that wakes up
 // answers late once and then keeps up, but a slow client answers late again. Wakes has an entry only for a client that
-// has answered late within the last minute. Times are ms of the node's clock. The zero value is ready. It is not safe
+// has answered late within the last 30 s. Times are ms of the node's clock. The zero value is ready. It is not safe
 // for concurrent use.
 type Wakes struct {
 	bySlot  map[uint32]wake
@@ -62,16 +65,30 @@ func (w *Wakes) Awake(slot, now uint32) (_ time.Duration, ok bool) {
 	return time.Duration(now-last.at) * time.Millisecond, woke && !last.slow
 }
 
+// Stalls reports whether a client has just answered late again, although it may have caught up since.
+func (w *Wakes) Stalls(slot, now uint32) bool {
+	last := w.bySlot[slot]
+	return last.slow && now-last.at < watchMS
+}
+
 // Remove forgets a connection.
 func (w *Wakes) Remove(slot uint32) { delete(w.bySlot, slot) }
 
-// Sweep forgets the answers that no longer count. Call it at each tick.
-func (w *Wakes) Sweep(now uint32) {
-	if now-w.sweptAt < slowMS {
+// Sweep forgets the answers that no longer count, and has the clients with a recent one checked. Call it at each tick.
+func (w *Wakes) Sweep(now uint32, check func(slot uint32)) {
+	if now-w.sweptAt < recheckMS {
 		return
 	}
 	w.sweptAt = now
-	maps.DeleteFunc(w.bySlot, func(_ uint32, last wake) bool { return now-last.at >= slowMS })
+	checks := 0
+	for slot, last := range w.bySlot {
+		if now-last.at >= slowMS {
+			delete(w.bySlot, slot)
+		} else if now-last.at < watchMS && checks < checksMax {
+			checks++
+			check(slot)
+		}
+	}
 	if len(w.bySlot) == 0 { // a map does not shrink by itself
 		w.bySlot = nil
 	}

@@ -14,7 +14,7 @@ func TestFirstLateAnswerIsForgiven(t *testing.T) {
 	start := uint32(math.MaxUint32 - 45_000) // the clock wraps
 	f := func(what string, ms uint32, want pushdapi.UserState) {
 		t.Helper()
-		w.Sweep(start + ms)
+		w.Sweep(start+ms, func(uint32) {})
 		expect(t, what, int(w.Overdue(1, start+ms)), int(want))
 	}
 	f("the first overdue answer", 0, pushdapi.UserSilent)
@@ -48,4 +48,32 @@ func TestBusyPollsCountTheirUsersOnce(t *testing.T) {
 	}
 	expect(t, "users between two polls", int(c.Count(9_999)[0].Users), 50)
 	expect(t, "applications after the last poll", len(c.Count(10_000)), 0)
+}
+
+func TestOnlyNamedUsersWhoAreNotRefusedCountBetweenPolls(t *testing.T) {
+	var c Census
+	for user := range uint32(30) {
+		c.Enter(0, 1, Member{User: user, Anonymous: user >= 20, Transport: push.ProtoPoll})
+		c.Pause(0, 1, 10_000)
+	}
+	for user := range uint32(15) {
+		c.Refuse(user)
+	}
+	expect(t, "users", int(c.Count(0)[0].Users), 5)
+}
+
+func TestClientThatStallsRepeatedlyStaysUnserved(t *testing.T) {
+	var w Wakes
+	var checks, unserved int
+	for now := uint32(0); now < 120_000; now += 1000 {
+		if now <= 56_000 && now%14_000 == 0 { // a stall ends
+			w.Alive(1, w.Overdue(1, now) == pushdapi.UserSilent, now)
+		}
+		w.Sweep(now, func(uint32) { checks++ })
+		if w.Stalls(1, now) {
+			unserved++
+		}
+	}
+	expect(t, "seconds unserved, from the second stall on", unserved, 42+watchMS/1000)
+	expect(t, "checks", checks, (56_000+watchMS-1)/recheckMS)
 }

@@ -85,13 +85,16 @@ func (m *serviceMeter) fill(s *Sample, sum *serviceSum, node *conn.Shared, now u
 		return ""
 	}
 	online := node.Meters.Census.Count(now)
+	byName := map[string]service.Count{}
 	for app, count := range online {
+		byName[name(app)] = count
 		sum.of(app)
 		for i := range count.Sampled {
 			count.Sampled[i].App = name(app)
 		}
 		s.Sampled = append(s.Sampled, count.Sampled...)
 	}
+	s.omitDeparted(byName)
 	for cause, users := range sum.unserved {
 		s.addUnserved(pushdapi.SeriesKey{Kind: cause.Harm.Kind(), App: name(cause.App), Reason: cause.Reason}, users)
 	}
@@ -120,6 +123,15 @@ func (m *serviceMeter) fill(s *Sample, sum *serviceSum, node *conn.Shared, now u
 		everyone.Sketch = pushdapi.AddToSketch(everyone.Sketch, online[app].Sketch...)
 	}
 	s.Online[""] = everyone
+}
+
+// omitDeparted stops counting the polling users who have left. Their failures are remembered beyond each poll.
+func (s *Sample) omitDeparted(online map[string]service.Count) {
+	for i, failure := range s.Failures {
+		if slices.Contains(pushdapi.UnservedKinds(), failure.Kind) && failure.Kind != pushdapi.RequestResume {
+			s.Failures[i].Users = online[failure.App].Connected(failure.Users)
+		}
+	}
 }
 
 // addUnserved gives a series of failures the users who are still affected. After an upgrade, the series may be new.

@@ -31,14 +31,14 @@ func (r *Records) CountOutcome(slot uint32, c *Conn, request, refusal, detail st
 func (r *Records) CountConnect(slot uint32, c *Conn) {
 	r.CountOutcome(slot, c, pushdapi.RequestConnect, "", "")
 	r.CountUser(slot, c)
-	if c.Protocol().Polled { // it connects for each message, and may have waited on an open socket
-		return
-	}
 	client := r.outcomeClient(slot, c, "")
 	if push.IsTestUser(client.User) {
 		return
 	}
 	r.outcomes.Admitted(client.Addr, client.User)
+	if c.Protocol().Polled { // it may have waited on an open socket
+		return
+	}
 	if time.Duration(r.NowMS-c.Opened())*time.Millisecond > slowLogin {
 		r.outcomes.Failed(pushdapi.RequestSlowLogin, r.AppName(c), "slow", client)
 	}

@@ -46,3 +46,6 @@ func (r *Records) leaveCensus(slot uint32, c *Conn) {
 	}
 	r.census.Leave(c.Queue.App, uint64(r.Handle(slot)))
 }
+
+// LoginRefused stops counting a user who was between two polls.
+func (r *Records) LoginRefused(user string) { r.census.Refuse(service.Hash(user)) }

@@ -177,7 +177,7 @@ func (r *Records) UnservedUsers() service.Users { return r.unserved.Users() }
 // SweepUnserved finds the connections that are served again. Call it at each tick. holding says that overdue group
 // messages or broadcasts wait before the queues.
 func (r *Records) SweepUnserved(holding bool) {
-	r.wakes.Sweep(r.NowMS)
+	r.wakes.Sweep(r.NowMS, r.recheck)
 	r.unserved.Sweep(sweep{r, holding}, r.NowMS)
 	r.unacked.Sweep(r.NowMS, func(slot uint32) { r.Ping(r.Handle(slot)) }, func(slot uint32) {
 		if c := &r.conns[slot]; r.Behind(slot) == 0 { // otherwise the client has not read the message
@@ -210,7 +210,7 @@ func (s sweep) Silent(slot uint32) bool { return s.conns[slot].Silent() }
 
 func (s sweep) Backlog(slot uint32) (overdue, behind bool) {
 	at, waits := s.Queues.Oldest(&s.conns[slot].Queue)
-	return waits && time.Duration(msclock.Since(s.NowMS, at))*time.Millisecond > pushdapi.Timely, s.Behind(slot) > 0
+	return waits && time.Duration(msclock.Since(s.NowMS, at))*time.Millisecond > pushdapi.Timely, s.Behind(slot) > 0 || s.wakes.Stalls(slot, s.NowMS)
 }
 
 func (s sweep) Held(slot, ageMS uint32) bool {
@@ -238,11 +238,12 @@ func (r *Records) CountUser(slot uint32, c *Conn) {
 	if push.IsTestUser(name) {
 		return
 	}
-	if name == "" {
+	anonymous := name == ""
+	if anonymous {
 		name = r.node.Epoch + r.Handle(slot).String()
 	}
 	c.Set(flagCounted)
-	member := service.Member{User: service.Hash(name), Transport: c.Proto(), Client: r.Client(slot).Name, Addr: r.PeerOf(c).Addr()}
+	member := service.Member{User: service.Hash(name), Anonymous: anonymous, Transport: c.Proto(), Client: r.Client(slot).Name, Addr: r.PeerOf(c).Addr()}
 	r.census.Enter(c.Queue.App, uint64(r.Handle(slot)), member)
 }
 

@@ -44,6 +44,14 @@ func (r *Records) Alive(slot uint32, c *Conn) {
 	r.reportState(slot, c)
 }
 
+// recheck pings a client that has recently answered late, if it gets messages.
+func (r *Records) recheck(slot uint32) {
+	const activeMS = 30_000
+	if q := &r.conns[slot].Queue; r.Queues.Window(q) != nil && !r.Queues.Idle(q, r.NowMS, activeMS) {
+		r.Ping(r.Handle(slot))
+	}
+}
+
 // accountQueue counts the messages that were queued in this loop iteration under the connection's present state.
 func (r *Records) accountQueue(slot uint32, c *Conn) {
 	if c.Queue.Count > 0 {

@@ -31,6 +31,7 @@ func (h *Handshakes) countRefusal(slot uint32, why push.CloseReason, e *wire.HTT
 	if a := h.node.Apps.Of(client.User); a != nil {
 		h.out.SetRefusedApp(slot, a.Name)
 	}
+	h.conns.LoginRefused(client.User)
 	h.outcomes.Refused(refusedRequest(why), h.out.RefusedApp(slot), e.Code, client)
 }
 
