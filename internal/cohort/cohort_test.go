@@ -127,3 +127,23 @@ func TestInventedVersionsNeitherGrowTheTableNorHideAnOutage(t *testing.T) {
 		t.Errorf("%d rows and %d pasts", rows, len(f.Pasts))
 	}
 }
+
+func TestStreamsDoNotHideThatACohortHasStoppedReading(t *testing.T) {
+	frozen := func(networks ...int) func(int, int, *pushdapi.SampledUser) {
+		return func(node, network int, u *pushdapi.SampledUser) {
+			if u.Hash < 360 {
+				u.Transport = "sse"
+			} else {
+				silent(networks...)(node, network, u)
+			}
+		}
+	}
+	var f fleet
+	f.expect(t, 12, "", frozen())
+	f.expect(t, 10, "network 10.1.0.0/24", frozen(1))
+	if hurt := f.Outages[0].Hurt; hurt < 89 || hurt > 91 {
+		t.Errorf("%v users are hurt, want 90", hurt)
+	}
+	f.expect(t, calmSteps, "", frozen())
+	f.expect(t, 10, "transport ws", frozen(0, 1, 2, 3, 4, 5, 6, 7, 8, 9))
+}

@@ -132,6 +132,10 @@ func (s *State) compare(tables []Table) (all []*comparison) {
 		// A new cohort, such as a new release of the clients, is expected to be like the fleet.
 		c := &comparison{Row: *r, others: *fleet, past: cmp.Or(pasts[r.ID], Past{ID: r.ID, Troubled: pasts[fleet.ID].Troubled})}
 		c.others.add(r, -1)
+		if r.Kind != Fleet && r.Kind != Transport { // these two must tell an outage of all WebSockets from one of all users
+			c.extrapolate()
+			c.others.extrapolate()
+		}
 		switch {
 		case r == fleet:
 			all = slices.Insert(all, 0, c)

@@ -48,6 +48,9 @@ type Row struct {
 	Explained float64          `json:"explained,omitempty"` // the troubled users who also belong to another cohort with an outage
 	Squares   float64          `json:"squares"`             // the sum of the squared weights
 	Victims   pushdapi.Numbers `json:"victims,omitempty"`   // the hashes of some troubled users, if the cohort has an outage
+
+	// Pinged counts the users with a WebSocket, and those of them who are troubled.
+	Pinged chance.Share `json:"pinged,omitzero"`
 }
 
 func (r *Row) troubled() float64 { return r.Silent + r.Unserved }
@@ -60,6 +63,21 @@ func (r *Row) add(other *Row, sign float64) {
 	r.Unserved += sign * other.Unserved
 	r.Explained += sign * other.Explained
 	r.Squares += sign * other.Squares
+	r.Pinged.Part += sign * other.Pinged.Part
+	r.Pinged.Of += sign * other.Pinged.Of
+}
+
+// extrapolate assumes that the other transports fare no better than the WebSockets, if those are the majority. Only a
+// ping shows that a client does not read, so the others would dilute an outage.
+func (r *Row) extrapolate() {
+	if r.Pinged.Part < 1 || 2*r.Pinged.Of < r.Users {
+		return
+	}
+	factor := max(1, r.Pinged.Ratio()*r.Users/r.troubled())
+	r.Silent *= factor
+	r.Unserved *= factor
+	r.Explained *= factor
+	r.Squares *= factor // the sample has not grown
 }
 
 // share scales a part of some users down to the effective size of the row's sample (Kish's formula).
@@ -120,6 +138,12 @@ func (s *State) Table(node string, users []pushdapi.SampledUser) (t Table) {
 func (s *State) count(r *Row, u *pushdapi.SampledUser, cohorts []ID) {
 	r.Users += u.Weight
 	r.Squares += u.Weight * u.Weight
+	if u.Transport == "ws" {
+		r.Pinged.Of += u.Weight
+		if u.State != pushdapi.UserServed {
+			r.Pinged.Part += u.Weight
+		}
+	}
 	switch u.State {
 	case pushdapi.UserServed:
 		return
