@@ -116,7 +116,7 @@ var advice = map[string]string{
 	"lost unreachable":          "the node of their recipients cannot be reached",
 	"lost link_full":            "a link between nodes is too slow",
 	"lost memory":               "the message memory is full: check memory.message_bytes_max",
-	"resume replay.ttl":         "that knob is too short to cover a reconnect",
+	"resume replay.ttl":         "that knob is too short to cover a reconnect, so every returning user gets a gap and counts, even if no message was missed",
 	"resume poll":               "group messages or broadcasts are published between two long polls: let the clients resume their groups with ?subscribe=GROUP@GPOS",
 	"test login":                "look at DNS, the load balancer and the certificate",
 	"test connect":              "check the firewall",

@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/cohort"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
@@ -57,7 +58,7 @@ func (r *replay) step(step []Reading) *pushdapi.Impact {
 	var readings []Reading
 	for _, node := range step {
 		before, after := r.windows[node.Node], map[key]pushdapi.Numbers{}
-		reading := Reading{Node: node.Node, Series: slices.Clone(node.Series), Closed: node.Closed}
+		reading := Reading{Node: node.Node, Series: slices.Clone(node.Series), Closed: node.Closed, Cohorts: node.Cohorts}
 		for k := range before {
 			if !slices.ContainsFunc(node.Series, func(s pushdapi.Series) bool { return s.SeriesKey == k }) {
 				reading.Series = append(reading.Series, pushdapi.Series{SeriesKey: k, Counts: pushdapi.Numbers{0}})
@@ -249,13 +250,21 @@ func TestThreeDaysOfDailyCyclesRaiseNothing(t *testing.T) {
 	}
 }
 
-// A firewall cuts off the clients of one node. They return through the others, and every third attempt still hangs.
+func tableOf(node string, users, unserved uint32) cohort.Table {
+	all := cohort.Row{ID: cohort.ID{Kind: cohort.Fleet}, Users: float64(users), Unserved: float64(unserved)}
+	own := all
+	own.ID = cohort.ID{Kind: cohort.Node, Name: node}
+	own.Victims = sketchOf(all.Unserved)
+	return cohort.Table{Rows: []cohort.Row{all, own}, Back: sketchOf(all.Users / 2)} // a node with 60 users has the 30 victims
+}
+
+// The network of one node is slow, and its clients move to the other node.
 func TestIncidentStaysWhileItsNodeHasNoClients(t *testing.T) {
 	f := func(name string, end Reading) {
 		t.Run(name, func(t *testing.T) {
 			r := newReplay()
 			reading := func(node string, connections, late uint32) Reading {
-				return Reading{Node: node, Series: []pushdapi.Series{
+				return Reading{Node: node, Cohorts: tableOf(node, connections, late), Series: []pushdapi.Series{
 					{SeriesKey: key{Kind: kindConnections}, Counts: pushdapi.Numbers{connections}},
 					{SeriesKey: key{Kind: pushdapi.RequestConnect}, Counts: pushdapi.Numbers{connections / 10}},
 					{SeriesKey: key{Kind: pushdapi.RequestLate, Reason: "socket"}, Counts: pushdapi.Numbers{late}, Users: sketchOf(float64(late))}}}
@@ -265,7 +274,7 @@ func TestIncidentStaysWhileItsNodeHasNoClients(t *testing.T) {
 			}
 			run(30, reading("gw-1", 30, 0), reading("gw-2", 30, 0))
 			run(12, reading("gw-1", 30, 0), reading("gw-2", 30, 30))
-			if got := run(120, reading("gw-1", 60, 0), reading("gw-2", 0, 0)); !strings.Contains(got, "gw-2 has no clients") {
+			if got := run(120, reading("gw-1", 60, 0), reading("gw-2", 0, 0)); !strings.Contains(got, "nothing shows a recovery") {
 				t.Fatalf("got %q after ten minutes", got)
 			}
 			if got := run(1, reading("gw-1", 60, 0), end); got != "" {
@@ -273,7 +282,7 @@ func TestIncidentStaysWhileItsNodeHasNoClients(t *testing.T) {
 			}
 		})
 	}
-	f("a client returns", Reading{Node: "gw-2", Series: []pushdapi.Series{{SeriesKey: key{Kind: kindConnections}, Counts: pushdapi.Numbers{1}}}})
+	f("a client returns", Reading{Node: "gw-2", Cohorts: tableOf("gw-2", 1, 0)})
 	f("the node is drained", Reading{Node: "gw-2", Closed: true})
 }
 

@@ -28,13 +28,11 @@ type effect struct {
 
 	// requests names what is counted if the failures have no users, and of is the kind of series with the successes.
 	requests, of string
-	within       bool // the successes include the failures
 
-	proof       string // the kind of series whose successes show a recovery; "" if the end of the failures does
-	beforeLogin bool   // users who have this failure are not connected
-	sudden      bool   // one burst does lasting harm
-	chronic     bool   // many fleets always have it, so only a rise counts
-	symptom     bool   // see pushdapi.Incident
+	beforeLogin bool // users who have this failure are not connected
+	sudden      bool // one burst does lasting harm
+	chronic     bool // many fleets always have it, so only a rise counts
+	symptom     bool // see pushdapi.Incident
 }
 
 // effectOf returns nil for a kind of failure that only explains a notice.
@@ -42,21 +40,21 @@ func effectOf(kind string) *effect {
 	const connect, publish, top, closed = pushdapi.RequestConnect, pushdapi.RequestPublish, "pushctl top refusals", "pushctl closed -f"
 	switch kind {
 	case connect:
-		return &effect{code: "connects_refused", text: "cannot log in", counted: "connects are refused", next: closed, shareMin: 0.05, beforeLogin: true, proof: connect}
+		return &effect{code: "connects_refused", text: "cannot log in", counted: "connects are refused", next: closed, shareMin: 0.05, beforeLogin: true}
 	case pushdapi.RequestTLS:
-		return &effect{code: "handshakes_failing", text: "cannot connect", counted: "TLS handshakes fail", next: "pushctl closed --reason tls", shareMin: 0.05, beforeLogin: true, proof: connect, symptom: true}
+		return &effect{code: "handshakes_failing", text: "cannot connect", counted: "TLS handshakes fail", next: "pushctl closed --reason tls", shareMin: 0.05, beforeLogin: true, symptom: true}
 	case pushdapi.RequestBlocked:
-		return &effect{code: codeClientsBlocked, text: "are blocked", counted: "clients are blocked", next: closed, shareMin: 0.05, beforeLogin: true, proof: connect}
+		return &effect{code: codeClientsBlocked, text: "are blocked", counted: "clients are blocked", next: closed, shareMin: 0.05, beforeLogin: true}
 	case pushdapi.RequestInvalid:
-		return &effect{code: "requests_invalid", text: "cannot connect", counted: "connections bring no valid request", next: closed, shareMin: 0.1, beforeLogin: true, proof: connect}
+		return &effect{code: "requests_invalid", text: "cannot connect", counted: "connections bring no valid request", next: closed, shareMin: 0.1, beforeLogin: true}
 	case pushdapi.RequestCORS:
-		return &effect{code: "origin_refused", text: "are on a page that may not read the response", counted: "origins are refused", next: "pushctl status -o wide", shareMin: 0.05, beforeLogin: true, proof: connect}
+		return &effect{code: "origin_refused", text: "are on a page that may not read the response", counted: "origins are refused", next: "pushctl status -o wide", shareMin: 0.05, beforeLogin: true}
 	case pushdapi.RequestSlowLogin:
-		return &effect{code: "attempts_failing", text: "wait for their login or give up", counted: "logins take over 2 s", next: closed, shareMin: 0.1, beforeLogin: true, proof: connect, symptom: true}
+		return &effect{code: "attempts_failing", text: "wait for their login or give up", counted: "logins take over 2 s", next: closed, shareMin: 0.1, beforeLogin: true, symptom: true}
 	case pushdapi.RequestSubscribe:
 		return &effect{code: "subscribes_refused", text: "cannot subscribe", counted: "subscriptions are refused", next: "pushctl top --by lost", shareMin: 0.05, sudden: true}
 	case pushdapi.RequestCommand:
-		return &effect{code: "commands_refused", text: "cannot send messages or commands", counted: "commands are refused", next: "pushctl timeline", shareMin: 0.05, proof: kind}
+		return &effect{code: "commands_refused", text: "cannot send messages or commands", counted: "commands are refused", next: "pushctl timeline", shareMin: 0.05}
 	case pushdapi.RequestLoop:
 		return &effect{code: "reconnect_loop", text: "keep reconnecting", counted: "connections close within seconds", next: closed, shareMin: 0.2}
 	case pushdapi.RequestClose:
@@ -79,15 +77,15 @@ func effectOf(kind string) *effect {
 	case pushdapi.RequestAPITLS:
 		return &effect{code: "api_handshakes_failing", requests: "messages", of: publish, text: "do not reach the server API", counted: "TLS handshakes of back ends fail", next: "pushctl timeline"}
 	case pushdapi.RequestSlowPublish:
-		return &effect{code: "attempts_failing", requests: "messages", of: publish, within: true, text: "are accepted late or never", counted: "publish requests hang", next: "pushctl stats", shareMin: 0.05, symptom: true}
+		return &effect{code: "attempts_failing", requests: "messages", of: publish, text: "are accepted late or never", counted: "publish requests hang", next: "pushctl stats", shareMin: 0.05, symptom: true}
 	case kindLost:
-		return &effect{code: "dropping", requests: "messages", of: kindEntry, within: true, text: "are lost", counted: "messages are dropped", next: "pushctl stats", shareMin: 0.01, symptom: true}
+		return &effect{code: "dropping", requests: "messages", of: kindEntry, text: "are lost", counted: "messages are dropped", next: "pushctl stats", shareMin: 0.01, symptom: true}
 	case kindDiscard:
-		return &effect{code: "failures_rising", requests: "stored messages", of: kindStored, within: true, text: "are deleted unread", counted: "a retention limit deletes messages", next: "pushctl knob list inbox", chronic: true}
+		return &effect{code: "failures_rising", requests: "stored messages", of: kindStored, text: "are deleted unread", counted: "a retention limit deletes messages", next: "pushctl knob list inbox", chronic: true}
 	case pushdapi.RequestWebhook:
 		return &effect{code: "webhooks_lost", requests: "events", of: kind, text: "are lost", counted: "events are dropped", next: "pushctl stats", shareMin: 0.05, symptom: true}
 	case pushdapi.RequestTest:
-		return &effect{code: "tests_failing", requests: "tests", of: kind, text: "fail", counted: "tests fail", next: "pushctl check", shareMin: 0.05, proof: kind, symptom: true}
+		return &effect{code: "tests_failing", requests: "tests", of: kind, text: "fail", counted: "tests fail", next: "pushctl check", shareMin: 0.05, symptom: true}
 	}
 	return nil
 }

@@ -77,7 +77,7 @@ func (a *assessment) measureRequests(e *effect, failures []*series, steps int) (
 	}
 	total := func(part string) float64 {
 		succeeded := a.successes(e.of, "", part).last(steps).sum()
-		if e.within || id.Reason == "store" { // which a node reports after it has accepted the message
+		if e.of != id.Kind && id.Kind != pushdapi.RequestAPITLS || id.Reason == "store" { // these messages were accepted first
 			return max(succeeded, h.failed, 1)
 		}
 		return max(succeeded+h.failed, 1)
@@ -150,7 +150,7 @@ func (a *assessment) assessFailure(id key, e *effect, failures []*series) {
 	for _, s := range risen {
 		open.Failures = include(open.Failures, s.key)
 	}
-	if e.proof != "" {
+	if e.beforeLogin || id.Kind == pushdapi.RequestCommand || id.Kind == pushdapi.RequestTest { // such attempts may just stop
 		open.Needed = max(open.Needed, min(proofsMax, max(1, h.failed/2)))
 	}
 	describeFailure(open, e, h, risen, steps)
@@ -231,10 +231,11 @@ func (a *assessment) joinRenamed() {
 
 // countProofs counts the successes since the last failure of an incident, and those in the step of that failure.
 func (a *assessment) countProofs(open *entry, e *effect) {
-	if e.proof == "" {
-		return
+	kind := open.ID.Kind
+	if e.beforeLogin {
+		kind = pushdapi.RequestConnect
 	}
-	successes := a.successes(e.proof, open.ID.App, open.ID.Part)
+	successes := a.successes(kind, open.ID.App, open.ID.Part)
 	for age := 1; age <= windowSteps; age++ {
 		if slices.ContainsFunc(open.Failures, func(k key) bool { return a.of(k)[windowSteps-age] > riseFactor*a.usualOf(k) }) {
 			open.Proven = successes.last(age).sum()

@@ -14,9 +14,10 @@ import (
 // This file measures one node by itself, for guards and rollouts.
 
 // hurtUsers counts a node's users who are unserved now, or in the last 30 s were locked out, were cut off or missed a
-// refused message. text says what has happened to most of them.
-func hurtUsers(failures []pushdapi.Series, connected int64) (hurt chance.Share, text string) {
-	var all, away pushdapi.Numbers
+// refused message.
+func hurtUsers(failures []pushdapi.Series, online pushdapi.Online) keeperapi.Harm {
+	h := keeperapi.Harm{Kind: keeperapi.HarmUnserved}
+	var away pushdapi.Numbers
 	var most float64
 	for _, failure := range failures {
 		e := effectOf(failure.Kind)
@@ -28,22 +29,24 @@ func hurtUsers(failures []pushdapi.Series, connected int64) (hurt chance.Share, 
 		if e == nil || e.requests != "" || intended || served || routine(failure.SeriesKey) {
 			continue
 		}
-		all = pushdapi.AddToSketch(all, failure.Users...)
+		h.Victims = pushdapi.AddToSketch(h.Victims, failure.Users...)
 		if e.beforeLogin {
 			away = pushdapi.AddToSketch(away, failure.Users...)
 		}
 		if users := pushdapi.SketchCount(failure.Users); users > most {
 			most = users
-			text = fmt.Sprintf("%s, with the reason %q", e.text, failure.Reason)
+			h.Text = fmt.Sprintf("%s, with the reason %q", e.text, failure.Reason)
 		}
 	}
-	users := pushdapi.SketchCount(all)
-	return chance.Share{Part: users, Of: max(users, float64(connected)+pushdapi.SketchCount(away))}, text
+	h.Part = pushdapi.SketchCount(h.Victims)
+	h.Of = max(h.Part, (float64(online.Users)+pushdapi.SketchCount(away))*pushdapi.DistinctShare([]pushdapi.Numbers{online.Sketch, away}))
+	h.Users = pushdapi.AddToSketch(away, online.Sketch...)
+	return h
 }
 
 // UnservedShare returns the share of a node's users who are hurt. It is 0 if that is only one of several users.
 func UnservedShare(s *pushdapi.Stats) float64 {
-	hurt, _ := hurtUsers(s.Failures, s.Online[""].Users)
+	hurt := hurtUsers(s.Failures, s.Online[""])
 	if hurt.Part == 1 && hurt.Of > 1 {
 		return 0
 	}
@@ -55,7 +58,11 @@ func harmsOf(s *pushdapi.Stats) []keeperapi.Harm {
 	a := &assessment{window: windowOf([]Reading{ReadingOf(s)}, true)}
 	failures := map[string][]pushdapi.Series{} // by application
 	requests := map[string]keeperapi.Harm{}
+	logins := keeperapi.Harm{Kind: keeperapi.HarmLogins, Text: "are refused at a connection limit"}
 	for _, one := range a.sorted() {
+		if one.Kind == pushdapi.RequestConnect && (one.Reason == "max_conns" || one.Reason == "app_full") {
+			logins.Part += one.counts.last(recentSteps).sum()
+		}
 		e := effectOf(one.Kind)
 		switch {
 		case one.Reason == "" || one.Kind == pushdapi.RequestTest:
@@ -73,10 +80,14 @@ func harmsOf(s *pushdapi.Stats) []keeperapi.Harm {
 	everyone := s.Online[""]
 	all := []keeperapi.Harm{{Kind: keeperapi.HarmSilent, Share: chance.Share{Part: float64(everyone.Silent), Of: float64(everyone.Users)}, Text: "have stopped answering"}}
 	for app, online := range s.Online {
-		hurt, text := hurtUsers(failures[app], online.Users)
-		all = append(all, keeperapi.Harm{Kind: keeperapi.HarmUnserved, App: app, Share: hurt, Text: text})
+		h := hurtUsers(failures[app], online)
+		if app != "" { // their sketches would make the node's reports too large
+			h = keeperapi.Harm{Kind: h.Kind, App: app, Share: h.Share, Text: h.Text}
+		}
+		all = append(all, h)
 	}
-	return slices.AppendSeq(all, maps.Values(requests))
+	logins.Of = logins.Part + a.successes(kindLogin, "", "").last(recentSteps).sum()
+	return slices.AppendSeq(append(all, logins), maps.Values(requests))
 }
 
 // withUsual gives each harm its usual ratio, continuing from the previous step.

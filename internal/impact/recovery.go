@@ -16,11 +16,7 @@ func (a *assessment) recovered(e *entry) bool {
 	if effect == nil { // the incident of a cohort, or a fall that release 0.6.0 took for an incident
 		return !slices.ContainsFunc(a.cohorts.Outages, func(o cohort.Outage) bool { return keyOfCohort(o.ID) == e.ID })
 	}
-	if !e.Quiet {
-		return false
-	}
-	e.Deserted = a.deserted(e)
-	if e.Deserted != "" {
+	if !e.Quiet || slices.ContainsFunc(a.cohorts.Outages, func(o cohort.Outage) bool { return o.Calm == 0 && o.String() == e.Cohort }) {
 		return false
 	}
 	proven := e.Proven >= e.Needed
@@ -34,21 +30,6 @@ func (a *assessment) recovered(e *entry) bool {
 		return a.covered == windowSteps && !slices.ContainsFunc(e.Failures, func(k key) bool { return a.of(k).sum() > 0 })
 	}
 	return effect.beforeLogin && a.isBack(key{Kind: kindConnections, App: e.App})
-}
-
-// deserted returns a node on which users had an incident's failures, and which has none of the application's clients
-// although it should. The successes of the other nodes say nothing about it.
-func (a *assessment) deserted(e *entry) (node string) {
-	connections := a.series[key{Kind: kindConnections, App: e.App}]
-	if e.Users == 0 || connections == nil || connections.counts.now() < float64(usersMin*len(a.taking)) {
-		return ""
-	}
-	for _, node := range e.Nodes {
-		if slices.Contains(a.taking, node) && !slices.Contains(connections.current, node) {
-			return node
-		}
-	}
-	return ""
 }
 
 // await makes an incident wait for the users or messages that have gone missing during its failures.

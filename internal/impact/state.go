@@ -47,7 +47,6 @@ type entry struct {
 	Needed       float64 `json:"needed,omitempty"`   // successes that would prove a recovery
 	Proven       float64 `json:"proven,omitempty"`   // successes since the last failure
 	Quiet        bool    `json:"quiet,omitempty"`    // the failures have stopped
-	Deserted     string  `json:"deserted,omitempty"` // see assessment.deserted
 	Acknowledged bool    `json:"acknowledged,omitempty"`
 }
 
@@ -142,9 +141,6 @@ func (e *entry) incident() pushdapi.Incident {
 	}
 	if e.Quiet {
 		i.Evidence += "; these failures have stopped, but nothing shows a recovery yet"
-		if e.Deserted != "" {
-			i.Evidence += ": " + e.Deserted + " has no clients"
-		}
 	}
 	return i
 }

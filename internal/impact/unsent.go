@@ -19,13 +19,14 @@ func (a *assessment) unsent(token string) (all []*series) {
 	return all
 }
 
-// worstApp returns the harm to the application that loses the largest share of its messages, unless that share is
-// smaller than the token's.
-func (a *assessment) worstApp(h harm, token string, steps int) harm {
+// worstApp returns the harm to the application that loses the largest share of its messages, if it has most of the
+// token's refusals or twice their share.
+func (a *assessment) worstApp(all harm, token string, steps int) harm {
+	h := all
 	for _, s := range a.unsent(token) {
 		failed := s.counts.last(steps).sum()
 		of := failed + a.of(key{Kind: kindPublished, App: s.App}).last(steps).sum()
-		if s.App != "" && failed >= requestsMin && failed > h.share*of {
+		if s.App != "" && failed >= requestsMin && failed > h.share*of && (2*failed > all.failed || failed > 2*all.share*of) {
 			h = harm{failed: failed, of: of, enough: true, share: failed / of, app: s.App}
 		}
 	}

@@ -268,3 +268,11 @@ func TestUsersWhoLeaveAfterAReconnectStormAreNotAwaited(t *testing.T) {
 	r.expect(t, 6, `attempts_failing`, nodeWith("gw-1", 60, 60).with(key{Kind: pushdapi.RequestSlowLogin, Reason: "slow"}, 40, 40).with(logins, 40, 0))
 	r.expect(t, 6, none, nodeWith("gw-1", 40, 40).with(logins, 2, 0))
 }
+
+func TestRefusedUsersCountOnceAndTheirLoginsAreEvidence(t *testing.T) {
+	s := &pushdapi.Stats{Series: nodeWith("gw-1", 5, 20).with(key{Kind: pushdapi.RequestConnect, Reason: "max_conns"}, 40, 20).Series}
+	s.Online = map[string]pushdapi.Online{"": {Users: 5, Sketch: sketchOf(20)[:5]}}
+	if got := harmsOf(s); got[1].Of != 20 || got[2].Part != 40 {
+		t.Errorf("got %+v, want 20 users and 40 refused logins", got)
+	}
+}

@@ -89,7 +89,6 @@ type series struct {
 	users          pushdapi.Numbers
 	source, detail string
 	nodes          []string // that have counted something recently
-	current        []string // those of them that have in the last step
 }
 
 // window is the last minute of a fleet.
@@ -170,9 +169,6 @@ func (w *window) add(node string, one *pushdapi.Series) {
 	before := sum.counts.last(recentSteps).sum()
 	for age := 1; age <= min(windowSteps, len(one.Counts)); age++ {
 		sum.counts[windowSteps-age] += float64(one.Counts[len(one.Counts)-age])
-	}
-	if n := len(one.Counts); n > 0 && one.Counts[n-1] > 0 {
-		sum.current = append(sum.current, node)
 	}
 	if sum.counts.last(recentSteps).sum() > before || len(one.Users) > 0 {
 		sum.nodes, sum.source, sum.detail = append(sum.nodes, node), one.Source, one.Detail

@@ -65,7 +65,15 @@ type Harm struct {
 	chance.Share
 	Usual float64 `json:"usual,omitempty"` // the ratio over about the last minute
 	Text  string  `json:"text,omitempty"`  // what happens to most of them, such as "lose messages"
+
+	// Sketches of Part and Of, by which a user on several nodes counts once. Only HarmUnserved of all applications has them.
+	Victims []uint32 `json:"victims,omitempty"`
+	Users   []uint32 `json:"users,omitempty"`
 }
+
+// HarmLogins counts the logins that a connection limit refuses. They are evidence even if their users cannot be told
+// apart, as behind one address.
+const HarmLogins = "logins"
 
 // The kinds of Harm that count users.
 const (

@@ -13,6 +13,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/chance"
 	"github.com/pushfleet/pushfleet/internal/cohort"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
 
@@ -55,6 +56,8 @@ func (m measure) threshold() chance.Threshold {
 	switch m.kind {
 	case keeperapi.HarmUnserved:
 		return chance.Threshold{Excess: 0.025, Z: 3.5}
+	case keeperapi.HarmLogins:
+		return chance.Threshold{Excess: 0.15, Z: 3.5}
 	case keeperapi.HarmSilent:
 		return cohort.Silence()
 	}
@@ -65,6 +68,7 @@ func (m measure) threshold() chance.Threshold {
 type comparison struct {
 	measure
 	changed, before, unchanged chance.Share
+	distinct                   chance.Share // like changed, but a user on several nodes counts once
 }
 
 func (m measure) compare(nodes []Node) comparison {
@@ -81,7 +85,25 @@ func (m measure) compare(nodes []Node) comparison {
 			c.unchanged = c.unchanged.Plus(now)
 		}
 	}
+	c.distinct = c.changed
+	if m.kind == keeperapi.HarmUnserved {
+		c.distinct = countOnce(c.changed, nodes)
+	}
 	return c
+}
+
+// countOnce corrects a sum of the changed nodes' users. A load balancer spreads the polls of one user over all nodes.
+func countOnce(sum chance.Share, nodes []Node) chance.Share {
+	var victims, users []pushdapi.Numbers
+	for _, n := range nodes {
+		if n.Changed {
+			h := measure{kind: keeperapi.HarmUnserved}.of(n.Now)
+			victims = append(victims, h.Victims)
+			users = append(users, h.Users)
+		}
+	}
+	part := math.Round(sum.Part * pushdapi.DistinctShare(victims))
+	return chance.Share{Part: part, Of: max(part, math.Round(sum.Of*pushdapi.DistinctShare(users)))}
 }
 
 func (c comparison) hasControl() bool { return c.unchanged.Of >= usersMin }
@@ -90,7 +112,15 @@ func (c comparison) isHarmful() bool {
 	const victimsMin = 3
 	t := c.threshold()
 	control := chance.Threshold{Excess: t.Excess, Z: 0.75 * t.Z} // it only has to rule out a cause that all nodes share
-	return c.changed.Part >= victimsMin && c.changed.Exceeds(c.before, t) && (!c.hasControl() || c.changed.Exceeds(c.unchanged, control))
+	return c.distinct.Part >= victimsMin && c.changed.Exceeds(c.before, t) && (!c.hasControl() || c.changed.Exceeds(c.unchanged, control))
+}
+
+// rank is highest for the measure that describes a harm best. Refused logins matter only if their users do not show.
+func (c comparison) rank() float64 {
+	if c.kind == keeperapi.HarmLogins {
+		return 0
+	}
+	return c.changed.Z(c.before)
 }
 
 func (c comparison) String() string {
@@ -104,7 +134,7 @@ func (c comparison) String() string {
 // Judge compares all harms that the changed nodes report.
 func Judge(nodes []Node) (v Verdict) {
 	everyone := measure{kind: keeperapi.HarmUnserved}.compare(nodes)
-	v.Users = everyone.changed.Of
+	v.Users = everyone.distinct.Of
 	if v.Users > 0 {
 		v.Compared = "unserved " + everyone.String()
 	}
@@ -115,8 +145,8 @@ func Judge(nodes []Node) (v Verdict) {
 		case !c.isHarmful():
 		case m.belongsToOther(nodes):
 			v.Obscured = true
-		case c.changed.Z(c.before) >= worst:
-			worst = c.changed.Z(c.before)
+		case c.rank() >= worst:
+			worst = c.rank()
 			v.Node, v.Harm = c.describe(nodes)
 		}
 	}
@@ -176,7 +206,7 @@ func (c comparison) describe(nodes []Node) (node, text string) {
 	if c.app != "" {
 		subject += " of " + c.app
 	}
-	return node, fmt.Sprintf("%s of %s %s %s (%s)", units.Count(int64(c.changed.Part+0.5)), units.Count(int64(c.changed.Of+0.5)), subject, most.Text, c)
+	return node, fmt.Sprintf("%s of %s %s %s (%s)", units.Count(int64(c.distinct.Part+0.5)), units.Count(int64(c.distinct.Of+0.5)), subject, most.Text, c)
 }
 
 // Unjudged says why a rollout may have hurt users unnoticed, or returns "". users is the highest Verdict.Users.

@@ -80,3 +80,21 @@ func TestResultSaysIfItProvesNothing(t *testing.T) {
 		t.Errorf("got %q, %q and %q", few, brief, fine)
 	}
 }
+
+func TestUserOnSeveralNodesCountsOnce(t *testing.T) {
+	n := node(true, 0, 4, 5)
+	n.Now[0].Users = []uint32{1, 2, 3, 4, 5}
+	n.Now[0].Victims = []uint32{1, 2, 3, 4}
+	if v := Judge([]Node{n, n, n}); v.Users != 5 || !strings.HasPrefix(v.Harm, "4 of 5 users") {
+		t.Errorf("got %+v", v)
+	}
+}
+
+// Four new users behind one address count as one.
+func TestRefusedLoginsAreEvidenceAmongFewUsers(t *testing.T) {
+	n := node(true, 0, 1, 2)
+	n.Now = append(n.Now, keeperapi.Harm{Kind: keeperapi.HarmLogins, Share: chance.Share{Part: 4, Of: 5}, Text: "are refused"})
+	if v := Judge([]Node{n}); !strings.HasPrefix(v.Harm, "4 of 5 logins are refused") {
+		t.Errorf("got %+v", v)
+	}
+}

@@ -2,6 +2,7 @@ package nodes
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -21,7 +22,8 @@ type trials struct {
 }
 
 type trial struct {
-	before   map[string][]keeperapi.Harm // by node; nil after the end of the rollout
+	before   map[string][]keeperapi.Harm // by node; nil once the rollout has ended without harm
+	clearAt  keeperapi.Time              // until then, a harm may be left over from an earlier attempt
 	harmedAt keeperapi.Time              // since when the verdict has been a harm; 0 if it is none
 	users    float64                     // the most that the changed nodes have had
 	compared string
@@ -31,13 +33,31 @@ func reaches(r *keeperapi.Rollout, n *keeperapi.Node) bool {
 	return slices.Contains(r.Nodes, n.ID) || r.All && r.Scope.Covers(n.ID, n.Labels)
 }
 
+// begin returns a new trial. Soon after a harmful attempt to change the same knob, it takes the time before that attempt
+// as its reference, because the same harm would otherwise look usual.
+func (t *trials) begin(l *look, rollouts []keeperapi.Rollout) *trial {
+	const rememberedMS = 5 * aftermathMS
+	for _, r := range slices.Backward(rollouts) {
+		earlier := t.byRollout[r.ID]
+		if earlier == nil || earlier.harmedAt == 0 || r.Phase != keeperapi.PhaseBroke || l.now-r.EndedAt > rememberedMS {
+			continue
+		}
+		for knob := range r.Values {
+			if _, same := l.rollout.Values[knob]; same {
+				return &trial{before: maps.Clone(earlier.before), clearAt: r.EndedAt + aftermathMS}
+			}
+		}
+	}
+	return &trial{before: map[string][]keeperapi.Harm{}}
+}
+
 // judge adds the verdict on the users to the look at a running rollout.
 func (t *trials) judge(l *look, rollouts []keeperapi.Rollout, nodes []keeperapi.Node, seen map[string]Seen) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	id := l.rollout.ID
 	if t.byRollout[id] == nil {
-		t.byRollout[id] = &trial{before: map[string][]keeperapi.Harm{}}
+		t.byRollout[id] = t.begin(l, rollouts)
 	}
 	own := t.byRollout[id]
 	others := slices.DeleteFunc(slices.Clone(rollouts), func(r keeperapi.Rollout) bool {
@@ -57,6 +77,10 @@ func (t *trials) judge(l *look, rollouts []keeperapi.Rollout, nodes []keeperapi.
 		all = append(all, one)
 	}
 	l.users = canary.Judge(all)
+	if l.users.Harm != "" && l.now < own.clearAt {
+		l.users.Harm = ""
+		l.users.Obscured = true
+	}
 	own.users = max(own.users, l.users.Users)
 	own.compared = l.users.Compared
 	own.harmedAt = cmp.Or(own.harmedAt, l.now)
@@ -66,7 +90,7 @@ func (t *trials) judge(l *look, rollouts []keeperapi.Rollout, nodes []keeperapi.
 	l.harmedAt = own.harmedAt
 }
 
-// prune keeps only the results of the ended rollouts, and nothing of the forgotten ones. It must precede judge.
+// prune drops what is no longer needed of the ended and the forgotten rollouts. It must precede judge.
 func (t *trials) prune(rollouts []keeperapi.Rollout) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -74,7 +98,7 @@ func (t *trials) prune(rollouts []keeperapi.Rollout) {
 	for _, r := range rollouts {
 		if own := t.byRollout[r.ID]; own != nil {
 			kept[r.ID] = own
-			if r.Phase != keeperapi.PhaseRunning {
+			if r.Phase != keeperapi.PhaseRunning && own.harmedAt == 0 {
 				own.before = nil
 			}
 		}
