@@ -98,3 +98,11 @@ func TestCausesNameKnownCodes(t *testing.T) {
 		}
 	}
 }
+
+func TestDeliverySaysThatOneSlowClientIsLeftOut(t *testing.T) {
+	v := soundFleet(1)
+	v.Nodes[0].Stats.Service = &pushdapi.Service{Users: 50, Unserved: 1, Lost: pushdapi.Windows{S100: 15}}
+	if got := sumDelivery(v); !strings.Contains(got, "1,500 lost messages in 100 s; the verdict leaves out 1 unserved user") {
+		t.Errorf("got %q", got)
+	}
+}

@@ -244,7 +244,14 @@ func TestStoppingIsAProblemOnlyIfItTakesTooLong(t *testing.T) {
 		s := sound("gw-2", noon())
 		s.ClosingSeconds, s.SilentLoop = closingSeconds, []int{0}
 		s.Problems = []pushdapi.Problem{{Code: pushdapi.ProblemStoreUnavailable, Message: "the store is not open"}}
-		new(Monitor).Check(s)
+		var m Monitor
+		first := *s
+		m.Check(&first)
+		if Has(&first, "loop_silent") {
+			t.Error("one missed answer is a problem")
+		}
+		s.At = s.At.Add(3 * time.Second)
+		m.Check(s)
 		if got := Problems(s); codes(got) != want || want != "" && !strings.Contains(got[0].Message, text) {
 			t.Errorf("after %v s: %+v", closingSeconds, got)
 		}

@@ -269,7 +269,19 @@ func sumDelivery(v *View) string {
 	if slices.ContainsFunc(v.answered(), retentionDrops) {
 		losses = when(lost >= 0.005, "%s, and ", losses) + "losses to retention limits"
 	}
-	return when(v.answered() != nil, "%s; %s in 100 s", latency, losses)
+	return when(v.answered() != nil, "%s; %s in 100 s", latency, losses) + when(lost >= 0.005, "%s", leftOut(v))
+}
+
+// leftOut explains why lost messages are no problem.
+func leftOut(v *View) string {
+	service, impact := pushdapi.FleetService(v.answered()), v.assessed()
+	if service == nil || impact != nil && len(impact.Incidents)+len(impact.Acknowledged) > 0 {
+		return ""
+	}
+	if service.Unserved == 0 {
+		return "; no user is unserved now"
+	}
+	return "; the verdict leaves out " + units.Plural(service.Unserved, "unserved user") + ": pushctl top --by lost"
 }
 
 // retentionDrops reports whether a node has counted losses to a retention limit in the last 100 s.

@@ -104,7 +104,7 @@ func Rules() []Rule {
 		rule(pushdapi.ProblemCannotJoin, Nodes, critical, "cannot join", "pushctl doctor", "NodeNotReady"),
 		rule(pushdapi.ProblemIsolated, Links, critical, "isolated", "pushctl nodes", "NodeNotReady").onFleet(outsideFleet),
 		rule(pushdapi.ProblemSecondStore, Store, critical, "second store", "pushctl store", "NodeProblem"),
-		rule("loop_silent", Nodes, critical, "loop silent", "pushctl pprof goroutine", "LoopSilent").onNode(0, loopSilent),
+		rule("loop_silent", Nodes, critical, "loop silent", "pushctl pprof goroutine", "LoopSilent").onNode(short, loopSilent),
 		rule("descriptors_low", Nodes, critical, "few fds left", "pushctl doctor", "Descriptors").onNode(0, descriptorsLow),
 		rule("connections_full", Nodes, critical, "full", "pushctl knob explain conns.max", "NodeProblem").onNode(0, connectionsFull),
 		rule("message_memory_low", Nodes, critical, "message memory low", "pushctl top --by bytes", "NodeProblem").onNode(0, messageMemoryLow),
