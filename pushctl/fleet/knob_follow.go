@@ -228,7 +228,7 @@ func (w *follower) eachChange() func(*keeperapi.RolloutInfo) error {
 			return rows(app.One(i, nil))
 		}
 		lines := table.RolloutSteps(&i.Rollout, w.steps, w.Wide(), w.Style)
-		from := max(0, min(before, len(lines)-1)) // the step before too, now that it is over
+		from := len(table.RolloutSteps(&i.Rollout, w.steps[:min(before, i.Step)], w.Wide(), w.Style)) // the step before too, now that it is over
 		before = i.Step
 		lines = append(lines[from:], table.RolloutEnd(i, w.reached, w.Style)...)
 		_, err := fmt.Fprintln(w.Out, strings.Join(lines, "\n"))

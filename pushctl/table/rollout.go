@@ -21,18 +21,18 @@ type Step struct {
 	Known   bool          // it was watched: else only its nodes are known
 }
 
-// RolloutSteps renders the steps taken so far, one line each.
+// RolloutSteps renders the steps taken so far. Figures that do not fit on a step's line follow below it.
 func RolloutSteps(r *keeperapi.Rollout, steps []Step, wide bool, st Style) []string {
 	var lines []string
 	for i := range steps[:min(len(steps), len(r.Steps))] {
-		lines = append(lines, stepLine(r, r.Steps[i], &steps[i], wide, st))
+		lines = append(lines, stepLines(r, r.Steps[i], &steps[i], wide, st)...)
 	}
 	return lines
 }
 
 const barWidth = 20
 
-func stepLine(r *keeperapi.Rollout, step string, s *Step, wide bool, st Style) string {
+func stepLines(r *keeperapi.Rollout, step string, s *Step, wide bool, st Style) []string {
 	soak := time.Duration(r.SoakMS) * time.Millisecond
 	took := units.Dash
 	if s.Known {
@@ -42,8 +42,10 @@ func stepLine(r *keeperapi.Rollout, step string, s *Step, wide bool, st Style) s
 		bar(s.Took, soak, s.State) + " " + Pad(took, 5, false)
 	tail := strings.TrimRight("   "+Pad(Safe(s.Figures), 0, false), " ")
 	state := orNone(s.State != "", "  "+s.State)
-	if !wide {
-		tail = Cut(tail, max(1, Columns-Width(line)-Width(state)))
+	var below []string
+	if !wide && tail != "" && Width(line+tail+state) > Columns {
+		tail = ""
+		below = Block(Safe(s.Figures), strings.Repeat(" ", labelWidth))
 	}
 	mark := Plain
 	switch s.State {
@@ -52,7 +54,8 @@ func stepLine(r *keeperapi.Rollout, step string, s *Step, wide bool, st Style) s
 	case "broke":
 		mark = Bad
 	}
-	return strings.TrimRight(line+tail+orNone(state != "", "  "+st.Apply(mark, s.State)), " ")
+	line = strings.TrimRight(line+tail+orNone(state != "", "  "+st.Apply(mark, s.State)), " ")
+	return append([]string{line}, below...)
 }
 
 // bar fills with the share of the soak time that is over.
@@ -111,6 +114,9 @@ func RolloutEnd(i *keeperapi.RolloutInfo, reached []string, st Style) []string {
 	switch r.Phase {
 	case keeperapi.PhaseDone:
 		lines := Block(st.Apply(Good, "done")+" in "+took+": "+assignments(r)+" for "+everybody(r.Scope), "")
+		if slices.ContainsFunc([]string{"lost.", "untimely.", "unserved"}, func(metric string) bool { return strings.Contains(r.Guard, metric) }) {
+			lines = append(lines, "the guard leaves out a single slow client on each node; pushctl stats does not")
+		}
 		if i.Unjudged != "" {
 			lines = append(lines, Block(Safe(i.Unjudged), "")...)
 		}
