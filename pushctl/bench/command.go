@@ -194,7 +194,7 @@ func benchDemo(e *app.Env) *cli.Command {
 	return app.StopAfter(&cli.Command{
 		Name: "demo", Usage: "generate light demo traffic until interrupted",
 		UsageText: "pushctl bench demo",
-		Description: `This command connects demo clients over every transport. One client is slow, one is stalled, and one reconnects repeatedly.
+		Description: `This command connects demo clients over every transport. One client is slow, one is stalled, and a fifth come and go.
 
   pushctl bench demo &
   pushctl top --by wait -w`,

@@ -2,6 +2,7 @@ package bench
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -12,9 +13,11 @@ import (
 
 // Demo is a little traffic that makes a node worth looking at.
 type Demo struct {
-	Conns int     // connections over all transports; three of them misbehave
+	Conns int     // connections over all transports
 	Rate  float64 // messages per second
 }
+
+const demoBytes = 200 // of a message
 
 // demoProtos is the mix of transports.
 func demoProtos() swarm.Mix[push.Proto] {
@@ -23,19 +26,21 @@ func demoProtos() swarm.Mix[push.Proto] {
 }
 
 // RunDemo keeps the traffic up until ctx ends, whatever the node does. One
-// reader is slow, one has stalled, one comes and goes; the first two are among
+// reader is slow, one has stalled, a fifth come and go; the first two are among
 // the busiest users, so that they show in top.
 func RunDemo(ctx context.Context, out *Out, t *Target, d Demo) error {
 	n := max(d.Conns, 4)
+	visitors := n / 5
 	groups := []struct {
 		first, n int
 		profile  swarm.Profile
 		protos   swarm.Mix[push.Proto]
 	}{
-		{3, n - 3, swarm.Fast, demoProtos()},
+		{3, n - 3 - visitors, swarm.Fast, demoProtos()},
 		{1, 1, swarm.Slow, nil},
 		{2, 1, swarm.Stalled, swarm.Mix[push.Proto]{{What: push.ProtoStream, Part: 1}}},
 		{0, 1, swarm.Churn, nil},
+		{n - visitors, visitors, swarm.Churn, nil},
 	}
 	var all []*swarm.Swarm
 	defer func() {
@@ -44,6 +49,9 @@ func RunDemo(ctx context.Context, out *Out, t *Target, d Demo) error {
 		}
 	}()
 	for _, g := range groups {
+		if g.n == 0 {
+			continue
+		}
 		s, err := swarm.New(swarm.Options{Target: t.Clients, TLS: t.TLS, Conns: g.n, Rate: 100, Protos: g.protos,
 			Profiles:  swarm.Mix[swarm.Profile]{{What: g.profile, Part: 1}},
 			User:      func(i int) string { return fmt.Sprintf("u-%d", g.first+i) },
@@ -53,6 +61,9 @@ func RunDemo(ctx context.Context, out *Out, t *Target, d Demo) error {
 		}
 		s.Start(ctx)
 		all = append(all, s)
+	}
+	if err := demoBacklog(ctx, t, all[1:3]); err != nil && ctx.Err() == nil {
+		out.linef("demo: %v; the slow clients start without a backlog", err)
 	}
 	out.linef("demo: %d connections, %s, until interrupted", n, rateText(d.Rate))
 	for ctx.Err() == nil {
@@ -64,9 +75,33 @@ func RunDemo(ctx context.Context, out *Out, t *Target, d Demo) error {
 	return nil
 }
 
+// demoBacklog fills the queues of the users from u-1 on, which the traffic alone would take over a minute to do. The
+// demo is then steady from its start, as an experiment needs it to be.
+func demoBacklog(ctx context.Context, t *Target, readers []*swarm.Swarm) error {
+	const messages = 1300 // for the default queue and the socket
+	for _, s := range readers {
+		select {
+		case <-s.Ready():
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(2 * time.Second):
+			return errors.New("the clients have not connected within 2 s")
+		}
+	}
+	var lines []byte
+	payload, now := newPayload(demoBytes, 0), swarm.NewClock().Now()
+	for i := range messages * len(readers) {
+		lines = payload.appendLine(lines, 1+i%len(readers), now)
+	}
+	stream := t.Node.Publish(ctx, false, nil)
+	sendErr := stream.SendLine(lines[:len(lines)-1])
+	_, err := stream.Close()
+	return errors.Join(sendErr, err)
+}
+
 func demoPublish(ctx context.Context, t *Target, users int, rate float64) error {
 	p, err := NewPublisher(Publish{Node: t.Node.Addr(), Rate: rate, Arrivals: "poisson",
-		Users: users, Choice: "zipf", Size: 200})
+		Users: users, Choice: "zipf", Size: demoBytes})
 	if err != nil {
 		return err
 	}

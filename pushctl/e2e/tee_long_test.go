@@ -73,8 +73,8 @@ func TestTeeOnTheDemo(t *testing.T) {
 		begin(t, "--node", n.admin, "bench", "demo")
 		demos = append(demos, n)
 	}
-	testwait.For(3*time.Minute).Every(time.Second).Until(t, "the demo has run for as long as the page asks", func() bool {
-		return demos[nodes-1].stats(t).UptimeSeconds >= 90
+	testwait.For(3*time.Minute).Every(time.Second).Until(t, "a reader has done the first two steps of the page", func() bool {
+		return demos[nodes-1].stats(t).UptimeSeconds >= 15
 	})
 	for _, x := range experiments {
 		wrong := 0

@@ -177,7 +177,7 @@ func (n *fakeNode) Rec(_ context.Context, q pushdapi.RecQuery) (io.ReadCloser, e
 		}
 		µs := int64(c.cpu * 1e6)
 		b = enc.Record(b, &record.Record{At: at.UnixMilli(), Mono: int64(i) * 1000,
-			V: []int64{int64(c.delivered), int64(c.dropped), µs / 2, µs - µs/2, µs / 100, 0, int64(c.p99 * 5e8), int64(c.p99 * 1e9), 1000}})
+			V: []int64{int64(c.delivered), int64(c.dropped), µs / 2, µs - µs/2, µs / 100, 0, int64(c.p99 * 5e8), int64(c.p99 * 1e9), 1000, 0}})
 	}
 	return io.NopCloser(bytes.NewReader(b)), nil
 }

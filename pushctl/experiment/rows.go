@@ -25,12 +25,16 @@ type row struct {
 
 // rowFields are the recorder's names, in the order of (*row).columns.
 func rowFields() []string {
-	return []string{"delivered", "drops", "process.user", "process.system", "go.gc_cpu", "go.lock_wait", "wait.p50", "wait.p99", "go.sched_p99"}
+	return []string{"delivered", "drops", "process.user", "process.system", "go.gc_cpu", "go.lock_wait", "wait.p50", "wait.p99", "go.sched_p99", "drops.closed"}
 }
 
 func rowOf(v func(i int) float64) row {
 	const percent = 100.0
-	return row{delivered: v(0), drops: v(1), cpu: (v(2) + v(3)) / percent, gc: v(4) / percent, lock: v(5) / percent,
+	drops := v(1)
+	if closed := v(9); closed > 0 { // the queue of a client that has left says nothing about the tee
+		drops -= closed
+	}
+	return row{delivered: v(0), drops: drops, cpu: (v(2) + v(3)) / percent, gc: v(4) / percent, lock: v(5) / percent,
 		p50: v(6), p99: v(7), sched: v(8)}
 }
 
@@ -48,7 +52,7 @@ func rows(ctx context.Context, n Node, from, to time.Time, at func(ms int64) flo
 	defer body.Close()
 	var out []row
 	var f record.View
-	var where [9]int
+	var where [10]int
 	var schema *record.Schema
 	err = record.Read(body, func(it record.Item) error {
 		if it.Record == nil {
