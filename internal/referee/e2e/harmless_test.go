@@ -16,6 +16,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
@@ -36,11 +37,12 @@ type harmless struct {
 }
 
 func (w *world) harmlessSituations() []harmless {
+	// At most 2,000 users act in a second, because they share the machine with the nodes.
 	leave := func(d device, share float64, how absence, away time.Duration) func(context.Context) {
 		return func(context.Context) {
 			for _, p := range w.phones {
 				if p.device == d && random.Float64() < share {
-					p.leave(how, away)
+					time.AfterFunc(random.N(time.Duration(w.users)*time.Millisecond/2), func() { p.leave(how, away) })
 				}
 			}
 		}
@@ -126,14 +128,16 @@ func scoreHarmless(t *testing.T, users, situations int) {
 		var running sync.WaitGroup
 		running.Go(func() { s.run(ctx) })
 		for end := time.Now().Add(*situationTime); time.Now().Before(end); pause(w.ctx, 5*time.Second) {
-			report, truth := w.status(), w.records.unserved(w.phones)
+			var report health.Report
+			w.ask(&report, "status")
+			truth := w.records.unserved(w.phones)
 			samples++
-			if len(report.Problems) == 0 {
+			if report.State == health.StateOK {
 				healthy++
 			} else {
-				t.Logf("%s, with %d users hurt: %s: %s", s.name, truth, report.Problems[0].Severity, report.Problems[0].Message)
+				t.Logf("%s, with %d users hurt: %s: %v %v", s.name, truth, report.State, report.Problems, report.Unseen)
 			}
-			if len(report.Problems) == 0 || report.Problems[0].Severity != pushdapi.SeverityCritical {
+			if report.State != pushdapi.SeverityCritical {
 				uncritical++
 			}
 			if claim := cmp.Or(report.Service, &pushdapi.Service{}); 100*math.Abs(float64(claim.Unserved)-float64(truth)) < float64(claim.Users) {

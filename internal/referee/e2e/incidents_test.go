@@ -82,7 +82,7 @@ func follow(t *testing.T, s situation) *course {
 	for at := flagWithin; at <= incidentFor; at += 15 * time.Second {
 		pause(w.ctx, time.Until(began.Add(at)))
 		if len(w.status().Problems) == 0 {
-			t.Logf("not flagged after %v", at)
+			t.Logf("%v: not flagged after %v", &s, at)
 			c.flagged = false
 		}
 		if at == flagWithin {

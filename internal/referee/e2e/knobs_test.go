@@ -43,7 +43,7 @@ func extremes(t *testing.T) (all []setting) {
 			ends = slices.Clone(k.Values)
 		}
 		if i := slices.Index(ends, "NETWORK,…"); i >= 0 {
-			ends[i] = "192.0.2.0/24" // a rollout takes blocked users for the intent of the change
+			ends[i] = "192.0.2.0/24" // which has none of the users
 		}
 		for _, value := range ends {
 			if value != "" && value != k.Default && k.Acts != "restart" && !strings.HasPrefix(k.Name, "app.chat.") && !strings.HasPrefix(k.Name, "app.admin.") {

@@ -27,6 +27,7 @@ type link struct {
 	in          *bufio.Reader
 	isWebSocket bool
 	delay       time.Duration // of everything that the client sends
+	loss        float64       // as set by lose
 
 	mu sync.Mutex // held during a write
 }
@@ -93,6 +94,10 @@ func (l *link) hangUp() {
 
 // lose makes the kernel discard a share of the packets for this socket, before TCP sees them.
 func (l *link) lose(share float64) {
+	if share == l.loss { // the kernel compiles each filter
+		return
+	}
+	l.loss = share
 	const randomNumber = 0xfffff000 + 56 // SKF_AD_OFF + SKF_AD_RANDOM
 	program := []unix.SockFilter{
 		{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: randomNumber},

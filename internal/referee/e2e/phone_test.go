@@ -15,6 +15,7 @@ import (
 	random "math/rand/v2"
 	"net"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -60,6 +61,8 @@ type phone struct {
 	network            byte
 	poorLink           bool
 
+	changed chan struct{} // wakes the goroutine that waits in awake
+
 	mu      sync.Mutex
 	habits  habits
 	link    *link // the latest one
@@ -67,12 +70,14 @@ type phone struct {
 	expired bool        // its next attempt has an old token
 	visit   *time.Timer // ends the visit
 
+	unackedSince atomic.Pointer[time.Time] // when it first left a stored message unacknowledged
+
 	pos       string
 	groupsPos map[string]string
 }
 
 func newPhone(w *world, i int, r *random.Rand) *phone {
-	p := &phone{w: w, index: i, app: "shop", home: w.fleet[i%w.nodes], groupsPos: map[string]string{}}
+	p := &phone{w: w, index: i, app: "shop", home: w.fleet[i%w.nodes], groupsPos: map[string]string{}, changed: make(chan struct{}, 1)}
 	w.crowd.equip(p, r)
 	if i >= w.users-w.tinyApp {
 		p.app = "admin"
@@ -104,6 +109,14 @@ func (p *phone) set(change func(*habits)) {
 	defer p.mu.Unlock()
 	change(&p.habits)
 	p.applyLoss()
+	p.notify()
+}
+
+func (p *phone) notify() {
+	select {
+	case p.changed <- struct{}{}:
+	default:
+	}
 }
 
 // applyLoss needs the lock.
@@ -131,6 +144,7 @@ func (p *phone) drop() {
 // beginVisit needs the lock.
 func (p *phone) beginVisit() {
 	p.absence = present
+	p.notify()
 	p.visit = time.AfterFunc(5*time.Second+time.Duration(random.ExpFloat64()*float64(p.habits.life)), func() { p.w.crowd.endVisit(p) })
 }
 
@@ -180,14 +194,20 @@ func (p *phone) awake() bool {
 		p.mu.Lock()
 		runs := p.absence == present && !p.habits.frozen && p.habits.loss < 1
 		p.mu.Unlock()
-		if runs || !pause(p.w.ctx, 200*time.Millisecond) {
+		if runs || p.w.ctx.Err() != nil {
 			return p.w.ctx.Err() == nil
+		}
+		select {
+		case <-p.changed:
+		case <-p.w.ctx.Done():
 		}
 	}
 }
 
+// run begins at a random time. The first visits of a large crowd end before the last begin, so that it needs fewer
+// descriptors than it has users.
 func (p *phone) run() {
-	pause(p.w.ctx, random.N(2*time.Second+time.Duration(p.w.users)*time.Millisecond))
+	pause(p.w.ctx, random.N(max(2*time.Second, time.Duration(p.w.users)*4*time.Millisecond)))
 	for p.awake() {
 		began := time.Now()
 		wasExpired := p.connect()
@@ -324,6 +344,9 @@ func (p *phone) handle(l *link, text []byte) {
 		h := p.get()
 		if f.Time != nil && !h.noAcks {
 			l.send(ws.OpText, fmt.Appendf(nil, `{"type":"ack","pos":%q}`, p.pos))
+		}
+		if f.Time != nil && h.noAcks {
+			p.unackedSince.CompareAndSwap(nil, new(time.Now()))
 		}
 		if h.readPause > 0 {
 			pause(p.w.ctx, h.readPause)

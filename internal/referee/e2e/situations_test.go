@@ -31,7 +31,7 @@ type fault struct {
 	sticky    bool                             // it cannot come in bursts
 	stored    bool
 	lossless  bool // it only delays messages, so the clients can tell their delay
-	invisible bool // the records do not show the harm, which every WebSocket among the victims has
+	invisible bool // the records do not show the harm, which is an overdue acknowledgement on a WebSocket
 }
 
 func faults() []fault {

@@ -40,11 +40,15 @@ func (r *ruling) String() string {
 	return text + "; " + r.alarm
 }
 
-// status omits the problems of a busy test machine and the drift from setOn, which say nothing about the users.
+// isSideEffect reports the problems of a busy test machine, and the drift from setOn.
+func isSideEffect(f health.Finding) bool {
+	return slices.Contains([]string{"stalled", "cpu_short", "loop_silent", "knob_drift"}, f.Code)
+}
+
+// status omits the side effects, which must not pass for the detection of an incident.
 func (w *world) status() (report health.Report) {
 	w.ask(&report, "status")
-	omitted := []string{"stalled", "cpu_short", "loop_silent", "knob_drift"}
-	report.Problems = slices.DeleteFunc(report.Problems, func(f health.Finding) bool { return slices.Contains(omitted, f.Code) })
+	report.Problems = slices.DeleteFunc(report.Problems, isSideEffect)
 	return report
 }
 
@@ -65,7 +69,12 @@ func (s *situation) rule(w *world, began time.Time, victims []*phone) *ruling {
 	r.claim = max(r.claim, ofApps)
 	webSockets := slices.DeleteFunc(w.records.present(victims), func(p *phone) bool { return p.transport != "ws" })
 	if s.invisible {
-		r.users = int64(len(webSockets))
+		r.users = 0
+		for _, p := range webSockets {
+			if since := p.unackedSince.Load(); since != nil && time.Since(*since) > 10*time.Second {
+				r.users++
+			}
+		}
 	}
 	if s.lossless && s.way != "in bursts" {
 		r.askDelay(w, began, webSockets)

@@ -240,11 +240,13 @@ func inParallel(t *testing.T, atOnce int, names []string, run func(t *testing.T,
 	slots := make(chan struct{}, atOnce)
 	for i, name := range names {
 		slots <- struct{}{}
+		running, done := context.WithCancel(t.Context())
 		all.Go(func() {
 			defer func() { <-slots }()
+			defer done()
 			t.Run(name, func(t *testing.T) { run(t, i) })
 		})
-		pause(t.Context(), 400*time.Millisecond) // starts are expensive, and would disturb the running worlds
+		pause(running, 400*time.Millisecond) // starts are expensive, and would disturb the running worlds
 	}
 	all.Wait()
 }
