@@ -31,8 +31,14 @@ const (
 	newTokenKey = "openssl genpkey -algorithm ed25519 -out token.key && openssl pkey -in token.key -pubout -out keys.json"
 )
 
-// shortDemo shortens the rollouts and probes of the pages that use "make run".
-var shortDemo = []string{"sudo bin/", "", "--soak 30s", "--soak 1s", "--node 127.0.0.1:7401", "--node 127.0.0.1:7401 --duration 1s"}
+// shortDemo shortens the probes of the pages that use "make run", and expects their harmful rollout to be undone.
+var shortDemo = []string{"sudo bin/", "", "--node 127.0.0.1:7401", "--node 127.0.0.1:7401 --duration 1s",
+	"conns.max 20 --plan 1,all", "conns.max 20 --plan 1,all | grep '^rolled back on demo'"}
+
+func startDemo(x *terminal) {
+	x.leave("", "pushctl bench demo\n")()
+	x.await("pushctl top --by wait | grep -Eq ' u-1 +ws +1,024 '")
+}
 
 // assumptions is indexed by the file name of a page, or by the path of a README.
 var assumptions = map[string]assumed{
@@ -52,14 +58,11 @@ var assumptions = map[string]assumed{
 		"--conns 200k", "--conns 100",
 		"--conns 10000 --rate 1000/s --for 60s", "--conns 100 --rate 100/s --for 1s --allow-invalid",
 	}},
-	"README.md": {node: demoNode, replace: shortDemo},
+	"README.md": {node: demoNode, prepare: startDemo, replace: shortDemo},
 	"ten-minutes.md": {
-		node: demoNode,
-		prepare: func(x *terminal) {
-			x.leave("", "pushctl bench demo\n")()
-			x.await("pushctl top --by wait | grep -q ' u-1 '")
-		},
-		replace: shortDemo,
+		node:    demoNode,
+		prepare: startDemo,
+		replace: append([]string{"--soak 30s", "--soak 1s"}, shortDemo...),
 		outcome: []string{
 			"pushctl why u-1 --for 2s | grep -q '^Messages arrive .* late. The client '",
 			"pushctl top --by wait | grep -Eq ' u-1 +ws +64 '",
@@ -77,11 +80,8 @@ var assumptions = map[string]assumed{
 		replace: []string{"sudo ", "", "$(pidof -s mosquitto)", `$(ss -Hltnp src :7400 | sed -n '1s/.*pid=\([0-9]*\).*/\1/p')`, ":46806", ":20000 --for 1s"},
 	},
 	"experiments.md": {
-		node: gw1,
-		prepare: func(x *terminal) {
-			x.leave("", "pushctl bench demo\n")()
-			x.await("pushctl top --by wait | grep -q ' u-1 '")
-		},
+		node:    gw1,
+		prepare: startDemo,
 		replace: []string{
 			"--from gw-1", "--from 127.0.0.1:7401", "--to lab-1", "--to 127.0.0.1:7601",
 			"< 250ms'", "< 1h && drops <= 100%' --max 1x --step 200ms",
