@@ -67,13 +67,14 @@ func (r *Row) add(other *Row, sign float64) {
 	r.Pinged.Of += sign * other.Pinged.Of
 }
 
-// extrapolate assumes that the other transports fare no better than the WebSockets, if those are the majority. Only a
-// ping shows that a client does not read, so the others would dilute an outage.
+// extrapolate assumes that the other transports fare no better than the WebSockets, if those are the majority and seem
+// far worse. Only a ping shows that a client does not read, so the others would dilute an outage.
 func (r *Row) extrapolate() {
-	if r.Pinged.Part < 1 || 2*r.Pinged.Of < r.Users {
+	rest := r.share(r.troubled()-r.Pinged.Part, r.Users-r.Pinged.Of)
+	if 2*r.Pinged.Of < r.Users || !r.share(r.Pinged.Part, r.Pinged.Of).Exceeds(rest, chance.Threshold{Excess: fleetExcess, Z: zMin / 2}) {
 		return
 	}
-	factor := max(1, r.Pinged.Ratio()*r.Users/r.troubled())
+	factor := r.Pinged.Ratio() * r.Users / r.troubled()
 	r.Silent *= factor
 	r.Unserved *= factor
 	r.Explained *= factor
