@@ -183,22 +183,31 @@ func (h *Handshakes) prepare(slot uint32, r *wire.Request, id auth.Identity) log
 			return h.wait(slot, r, awaitingStore, id)
 		}
 	}
-	if h.storeIsOpening(id.Users) {
+	if h.storeIsOpening(r, id.Users) {
 		return h.wait(slot, r, awaitingOpen, id)
 	}
 	h.admit(slot, r, id)
 	return finished
 }
 
-// storeIsOpening reports whether a login should wait for its users' follows. All logins of a loop share one deadline,
-// so a store that stays down delays only the first of them.
-func (h *Handshakes) storeIsOpening(users []string) bool {
+// resumePatience multiplies conn.Store.OpenWait for a client that resumes all its groups. It loses nothing by waiting,
+// even for an election among the replicas, but an incomplete login would cost it a gap.
+const resumePatience = 4
+
+// storeIsOpening reports whether a login should wait for its users' follows. All waits of a loop count from its first,
+// so a store that stays down delays only the first logins.
+func (h *Handshakes) storeIsOpening(r *wire.Request, users []string) bool {
+	wait := int64(h.store.OpenWait)
+	if len(r.GroupPositions) > 0 {
+		wait *= resumePatience
+	}
+	overdue := h.storeAwaited != 0 && h.loop.Now()-h.storeAwaited >= wait
 	unknown := func(user string) bool { return !h.store.Inbox.FollowsKnown(user) }
-	if h.store.Inbox == nil || h.storeDue != 0 && h.loop.Now() >= h.storeDue || !slices.ContainsFunc(users, unknown) || !h.store.Exists() {
+	if h.store.Inbox == nil || overdue || !slices.ContainsFunc(users, unknown) || !h.store.Exists() {
 		return false
 	}
-	h.storeDue = cmp.Or(h.storeDue, h.loop.Now()+int64(h.store.OpenWait))
-	return h.loop.Now() < h.storeDue
+	h.storeAwaited = cmp.Or(h.storeAwaited, h.loop.Now())
+	return wait > 0
 }
 
 func (h *Handshakes) prepared(to push.Handle) {

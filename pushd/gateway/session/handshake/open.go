@@ -56,7 +56,7 @@ type Handshakes struct {
 	oldest  conn.FIFO[conn.Entry]    // unfinished handshakes, oldest first
 	waiting map[uint32]*waitingLogin // by slot
 
-	storeDue int64 // ns clock; see storeIsOpening
+	storeAwaited int64 // ns clock; see storeIsOpening
 }
 
 // New returns the handshakes of a loop. reparse passes a connection's buffered input to Request again.

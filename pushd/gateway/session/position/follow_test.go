@@ -93,6 +93,15 @@ func TestLoginWaitsForAStoreThatIsOpening(t *testing.T) {
 	}
 }
 
+// A restarted node can need longer for its store than an ordinary login waits.
+func TestLoginWithGroupPositionsWaitsLonger(t *testing.T) {
+	r, _ := storeDownRig(t, 100*time.Millisecond, "news")
+	began := time.Now()
+	if c := r.WS("user=u&resume=1&gpos=news@e-0-1"); c.Hello["incomplete"] != true || time.Since(began) < 350*time.Millisecond {
+		t.Errorf("hello %v after %v", c.Hello, time.Since(began))
+	}
+}
+
 // failingStore knows the follows, but reads nothing.
 type failingStore struct{ sessiontest.FollowsStore }
 
