@@ -57,7 +57,7 @@ func (h *host) planRecovery(now time.Time) (*recovery, error) {
 		return nil, err
 	}
 	lost := slices.DeleteFunc(state.Keepers, func(address string) bool { return address == h.at(keeperapi.Port) })
-	return &recovery{Lost: lost, Dir: setaside.Recovered.Name(now)}, nil
+	return &recovery{Lost: lost, Dir: filepath.Join(setaside.Dir, setaside.Recovered.Name(now))}, nil
 }
 
 type recoverResult struct {

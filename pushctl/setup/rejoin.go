@@ -14,7 +14,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushctl/app"
 )
 
-func isSetAside(e fs.DirEntry) bool { return setaside.Replaced.Matches(e.Name()) }
+func isSetAside(e fs.DirEntry) bool { return setaside.Holds(e.Name()) }
 
 const replaceAdvice = "stop pushd and keeper and add --replace, which sets this host's data aside"
 
@@ -64,11 +64,11 @@ func (h *host) retire(ctx context.Context, o *app.Options) error {
 	if h.isRunning() {
 		return errors.New("its programs are running: stop pushd and keeper")
 	}
-	if err := setAside(h.stateDir(keeper), name, ""); err != nil {
+	if err := h.setAside(keeper, h.stateDir(keeper), name, ""); err != nil {
 		return err
 	}
 	for _, dir := range []string{h.nodeState(), h.stateDir(pushd)} { // an adopted node can have two
-		if err := setAside(dir, name, filepath.Base(string(node))); err != nil {
+		if err := h.setAside(pushd, dir, name, filepath.Base(string(node))); err != nil {
 			return err
 		}
 	}
@@ -84,8 +84,8 @@ func (h *host) retire(ctx context.Context, o *app.Options) error {
 		}
 	}
 	fmt.Fprintf(o.Err, "this host starts anew, so messages that only the old hosts stored are not delivered; its old data is in %s and %s, and its old settings are in %s\n",
-		filepath.Join(h.nodeState(), name), filepath.Join(h.stateDir(keeper), name), h.config(pushd)+"."+name)
-	return setAside(h.stateDir(pushd), name, "")
+		filepath.Join(h.nodeState(), setaside.Dir, name), filepath.Join(h.stateDir(keeper), setaside.Dir, name), h.config(pushd)+"."+name)
+	return h.setAside(pushd, h.stateDir(pushd), name, "")
 }
 
 // setJournalAside keeps the journal of an unfinished command, which can have credentials, and begins an empty one.
@@ -104,7 +104,8 @@ func (h *host) setJournalAside(name string) error {
 
 // setAside moves the entries of dir into a subdirectory, because dir may be a mount point. A service owns dir, so
 // no link may lead out of it.
-func setAside(dir, into, except string) error {
+func (h *host) setAside(program, dir, name, except string) error {
+	into := filepath.Join(setaside.Dir, name)
 	root, err := os.OpenRoot(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil
@@ -117,6 +118,11 @@ func setAside(dir, into, except string) error {
 	if err := errors.Join(err, root.MkdirAll(into, 0o700)); err != nil {
 		return err
 	}
+	if o, ok := h.owners[program]; ok { // a node lists this directory, and adds to it
+		if err := root.Lchown(setaside.Dir, o.uid, o.gid); err != nil {
+			return err
+		}
+	}
 	for _, e := range entries {
 		if isSetAside(e) || e.Name() == except {
 			continue
@@ -125,5 +131,5 @@ func setAside(dir, into, except string) error {
 			return err
 		}
 	}
-	return errors.Join(durable.SyncDir(filepath.Join(dir, into)), durable.SyncDir(dir))
+	return errors.Join(durable.SyncDir(filepath.Join(dir, into)), durable.SyncDir(filepath.Join(dir, setaside.Dir)), durable.SyncDir(dir))
 }

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
 	"path/filepath"
 	"time"
 
@@ -60,12 +59,13 @@ func (e *Engine) bring(brought func()) {
 	}()
 	dir := filepath.Join(e.cfg.Store.Dir, dirAlone)
 	began := time.Now()
+	var kept string
 	for told := false; ; told = true {
 		err := e.bringOnce(ctx, dir)
 		if err == nil {
-			err = os.Rename(dir, fmt.Sprintf("%s.%d", dir, time.Now().Unix()))
+			kept, err = e.cfg.Store.setAside(dirAlone)
 		}
-		if err == nil {
+		if kept != "" || err == nil { // after the move, there is nothing left to copy
 			break
 		}
 		if !told && ctx.Err() == nil {
@@ -77,7 +77,7 @@ func (e *Engine) bring(brought func()) {
 		case <-time.After(time.Second):
 		}
 	}
-	e.cfg.Log.Info("this node's stored messages were migrated to three replicas; the old directory can be deleted", "folder", dir+".*", "took", time.Since(began).Round(time.Millisecond))
+	e.cfg.Log.Info("this node's stored messages were migrated to three replicas; the old directory can be deleted", "folder", kept, "took", time.Since(began).Round(time.Millisecond))
 	e.bringing.Store(false)
 	if brought != nil {
 		brought()

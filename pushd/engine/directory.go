@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
@@ -15,6 +14,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/internal/durable"
+	"github.com/pushfleet/pushfleet/internal/setaside"
 	"github.com/pushfleet/pushfleet/internal/storelife"
 )
 
@@ -156,15 +156,11 @@ func (s *Store) create(folder string, l storelife.Label) error {
 	return errors.Join(s.writeLabel(folder, l), durable.SyncDir(s.Dir), durable.SyncDir(filepath.Dir(s.Dir)))
 }
 
-// setAside renames a folder, and returns its new path. It returns "" if the folder was missing or empty.
+// setAside moves a folder out of the store, and returns its new path. It returns "" if the folder was missing or empty.
 func (s *Store) setAside(folder string) (string, error) {
 	dir := filepath.Join(s.Dir, folder)
 	if err := os.Remove(dir); err == nil || errors.Is(err, fs.ErrNotExist) {
 		return "", nil
 	}
-	aside := fmt.Sprintf("%s.%d", dir, time.Now().UnixNano())
-	if err := os.Rename(dir, aside); err != nil {
-		return "", err
-	}
-	return aside, durable.SyncDir(s.Dir)
+	return setaside.Move(filepath.Dir(s.Dir), dir, time.Now())
 }

@@ -64,7 +64,7 @@ func TestDamagedReplicasAreRebuiltFromTheOthers(t *testing.T) {
 	for _, name := range damaged {
 		awaitAll(name)
 		waitFor(t, name+" has deleted its damaged replica", func() bool {
-			aside, _ := filepath.Glob(filepath.Join(dirs[name], "inbox/together.*"))
+			aside, _ := filepath.Glob(filepath.Join(dirs[name], "aside/together.*"))
 			return len(aside) == 0
 		})
 		nodes[name].Eventually("the damage is counted and gone", func(s *pushdapi.Stats) bool {

@@ -78,7 +78,7 @@ func TestRunningHostsLeave(t *testing.T) {
 	traffic.check(last)
 
 	j.do("n2", "join", j.do("", on(last, "invite")...), "--name", "n2", "--root", second.state)
-	if kept, _ := filepath.Glob(second.state + "/var/lib/pushd/replaced-*/inbox"); len(kept) != 1 {
+	if kept, _ := filepath.Glob(second.state + "/var/lib/pushd/aside/replaced-*/inbox"); len(kept) != 1 {
 		t.Errorf("the old replica was not kept once: %v", kept)
 	}
 	j.boot(second, "n2")

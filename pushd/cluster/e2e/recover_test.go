@@ -74,7 +74,7 @@ func TestRecoverFromSurvivor(t *testing.T) {
 		t.Errorf("the output does not say what may be missing:\n%s", out)
 	}
 	j.do("n2", args...)
-	kept, _ := filepath.Glob(survivor.state + "/var/lib/pushd/recovered-*/inbox")
+	kept, _ := filepath.Glob(survivor.state + "/var/lib/pushd/aside/recovered-*/inbox")
 	if len(kept) != 1 || !onDisk(kept[0]) {
 		t.Errorf("the old replica was not kept: %v", kept)
 	}
@@ -99,7 +99,7 @@ func TestRecoverFromSurvivor(t *testing.T) {
 	rejoin := []string{"join", j.invite(), "--name", "n3", "--root", lost.state}
 	j.killAt(lost.state+"/etc/keeper/keeper.toml", "n3", rejoin...) // after the data was set aside
 	j.do("n3", rejoin...)
-	kept, _ = filepath.Glob(lost.state + "/var/lib/pushd/replaced-*/inbox")
+	kept, _ = filepath.Glob(lost.state + "/var/lib/pushd/aside/replaced-*/inbox")
 	if len(kept) != 1 || !onDisk(kept[0]) {
 		t.Errorf("the replica of the replaced host was not kept: %v", kept)
 	}

@@ -118,7 +118,7 @@ func TestRestoreOnNewHost(t *testing.T) {
 		t.Errorf("the second host claims a replica: %s", out)
 	}
 	j.do("n1", rejoin...)
-	if kept, _ := filepath.Glob(old.state + "/var/lib/pushd/replaced-*/inbox"); len(kept) != 1 {
+	if kept, _ := filepath.Glob(old.state + "/var/lib/pushd/aside/replaced-*/inbox"); len(kept) != 1 {
 		t.Errorf("the old store was not kept once: %v", kept)
 	}
 	j.says("node_missing", "status", "-o", "json")
@@ -150,7 +150,7 @@ func TestRestoreOnNewHost(t *testing.T) {
 	j.do("n4", inPlace...)
 	j.do("n4", inPlace...)
 	curl("kept", last.addr+"/connect?poll=5&token="+client)
-	if kept, _ := filepath.Glob(root + "/var/lib/pushd/replaced-*/inbox"); len(kept) != 1 {
+	if kept, _ := filepath.Glob(root + "/var/lib/pushd/aside/replaced-*/inbox"); len(kept) != 1 {
 		t.Errorf("the replaced store was not kept once: %v", kept)
 	}
 }

@@ -38,7 +38,7 @@ func Extract(ctx context.Context, node, inbox, dir string, log *slog.Logger) err
 	if err != nil {
 		return err
 	}
-	return errors.Join(os.MkdirAll(inbox, 0o700), durable.SyncDir(dir), durable.SyncDir(filepath.Dir(inbox)))
+	return errors.Join(os.MkdirAll(inbox, 0o700), durable.SyncDir(dir), durable.SyncDir(filepath.Dir(dir)), durable.SyncDir(filepath.Dir(inbox)))
 }
 
 // lockDir keeps a repetition away from an extraction that has outlived its pushctl.

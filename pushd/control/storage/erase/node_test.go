@@ -30,10 +30,10 @@ func TestClosedReplicaIsNoOldCopy(t *testing.T) {
 }
 
 func TestDataThatWasSetAsideIsAnOldCopy(t *testing.T) {
-	for _, name := range []string{"recovered-20270101T120000Z", "replaced-20270101T120000Z"} {
+	for _, name := range []string{"aside/alone.1", "aside/recovered-20270101T120000Z", "recovered-20270101T120000Z", "replaced-20270101T120000Z"} {
 		state := t.TempDir()
 		aside := filepath.Join(state, name)
-		if err := errors.Join(os.Mkdir(aside, 0), os.Mkdir(filepath.Join(state, "recorder"), 0o700)); err != nil {
+		if err := errors.Join(os.Mkdir(filepath.Join(state, "aside"), 0o700), os.Mkdir(aside, 0), os.Mkdir(filepath.Join(state, "recorder"), 0o700)); err != nil {
 			t.Fatal(err)
 		}
 		got := describe("a", respond(t, Config{StateDir: state}, false), false)

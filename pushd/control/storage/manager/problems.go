@@ -45,7 +45,7 @@ func (r *Manager) storeProblems() (all []pushdapi.Problem) {
 	case store.Diverged && len(store.Former) > 0:
 		newest := slices.MaxFunc(store.Former, func(x, y keeperapi.Replica) int { return cmp.Compare(x.Generation, y.Generation) })
 		add(pushdapi.ProblemStoreReplaced, "%s started with a copy of the store from before its growth, which may have confirmed messages on its own, so clients get a gap: "+
-			"to keep such messages, export the newest STATE/inbox/alone.N there with pushctl store backup FILE --from DIR, and run pushctl store restore FILE; then end this problem with pushctl store use %s",
+			"to keep such messages, export the newest STATE/aside/alone.N there with pushctl store backup FILE --from DIR, and run pushctl store restore FILE; then end this problem with pushctl store use %s",
 			newest.Node, r.c.Node.NodeName)
 	case store.Emptied && !wasRestored(b):
 		add(pushdapi.ProblemStoreReplaced, "the store has begun empty, so its messages, follows and jobs are missing, and clients get a gap: load a file from pushctl backup with pushctl restore, or a file from pushctl store backup or an interrupted pushctl store use --from with pushctl store restore; or let your back end set the follows again, and accept the loss with pushctl store use %s", r.c.Node.NodeName)
