@@ -152,6 +152,9 @@ func findings(v *View) []Finding {
 			if r := ruleOf(rules, p.Code); r != nil && r.OfImpact() && assessed && (s.Impact != nil || s.Version == "") {
 				continue
 			}
+			if p.Code == "link_down" && v.missesOnlyGateways(s) {
+				continue
+			}
 			if !p.Since.IsZero() {
 				p.Since = v.Now.Add(p.Since.Sub(s.At))
 			}
@@ -204,11 +207,11 @@ func nodesDown(v *View) []Finding {
 	var f Finding
 	for i := range v.Nodes {
 		n := &v.Nodes[i]
-		if n.Stats != nil || n.Alive {
+		if n.Stats != nil || n.Alive || v.host(n.Name).State == keeperapi.HostGateway {
 			continue
 		}
 		if f.Where = append(f.Where, n.Name); f.Message == "" {
-			f.Message, f.Since = fmt.Sprintf("not responding (%s); clients must use other nodes", n.Err), n.LastSeen
+			f.Message, f.Since = fmt.Sprintf("not responding (%s); clients must use other nodes", n.Err)+v.replacementAdvice(n.Name), n.LastSeen
 		}
 	}
 	if f.Where == nil {
@@ -298,8 +301,8 @@ func keepersDown(v *View) []Finding {
 		return nil
 	}
 	f.Message = "not responding to the leader (stopped, or " + Names(addresses) + " is blocked)" + when(down >= (voters-1)/2, "; one more failure loses the majority")
-	if k.Hosts > 0 && 2*down < voters { // a removal needs the majority
-		f.Message += replacementAdvice(f.Where[0], k.Spares)
+	if 2*down < voters { // a removal needs the majority
+		f.Message += v.replacementAdvice(f.Where[0])
 	}
 	return []Finding{f}
 }

@@ -116,6 +116,9 @@ func TestFleetRules(t *testing.T) {
 	})
 	f("critical second_fleet[]", "gw-9 (10.0.0.9)", func(v *View) { v.Keepers[1].Status.FormerRunning = []string{"gw-9 (10.0.0.9)"} })
 	f("critical second_fleet[]", "running at 10.0.0.9", func(v *View) { v.Keepers[1].Status.RestoredAt = "10.0.0.9" })
+	f("warning removal_blocked[gw-9]", "gw-8 is down; to keep the host, run pushctl nodes remove gw-9 --cancel", func(v *View) {
+		v.BestKeeper().HostStates = []keeperapi.HostStatus{{Name: "gw-9", State: keeperapi.HostLeaving, Blocked: "gw-8 is down"}}
+	})
 	f("warning node_missing[gw-9]", "start pushd", func(v *View) { v.BestKeeper().WithoutNode = []string{"gw-9", v.Nodes[0].Name} })
 	f("warning keeper_version[k2]", "the keeper runs 0.2.0", func(v *View) { v.Keepers[1].Status.Version, v.Keepers[1].Status.UptimeMS = "0.2.0", 1e9 })
 	f("ok", "", func(v *View) {

@@ -1,10 +1,12 @@
 package health
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
 func TestUnfinishedRemoval(t *testing.T) {
@@ -19,4 +21,37 @@ func TestUnfinishedRemoval(t *testing.T) {
 	f(4, 4, true)
 	f(4, 3, false)
 	f(0, 5, false) // set up by hand
+}
+
+func TestAbsentGatewayIsNoProblem(t *testing.T) {
+	f := func(state keeperapi.HostState, want ...string) {
+		t.Helper()
+		k := &keeperapi.Status{ID: "a", LeaderID: "a", HostStates: []keeperapi.HostStatus{{Name: "b", State: state}}}
+		a := &pushdapi.Stats{Node: "a", Checked: true, Links: []pushdapi.Link{{Node: "b", Silent: true}}, Problems: []pushdapi.Problem{{Code: "link_down"}}}
+		var got []string
+		for _, p := range findings(&View{Keepers: []Keeper{{Status: k}}, Nodes: []Node{{Name: "a", Stats: a}, {Name: "b", Dead: true}}}) {
+			if p.Component == Nodes || p.Code == "link_down" {
+				got = append(got, p.Code)
+			}
+		}
+		if !slices.Equal(got, want) {
+			t.Errorf("%s: got %v, want %v", state, got, want)
+		}
+	}
+	f(keeperapi.HostGateway)
+	f(keeperapi.HostSpare, "node_down", "link_down")
+}
+
+func TestGatewayTokenEnds(t *testing.T) {
+	f := func(state keeperapi.HostState, days keeperapi.Time, want string) {
+		t.Helper()
+		k := &keeperapi.Status{HostStates: []keeperapi.HostStatus{{State: state}}, GatewayTokenExpires: days * 86400_000}
+		if got := strings.Join(gatewayTokenEnds(&View{Keepers: []Keeper{{Status: k}}}), ""); !strings.Contains(got, want) || want == "" && got != "" {
+			t.Errorf("%s, %d days: got %q, want %q", state, days, got, want)
+		}
+	}
+	f(keeperapi.HostMember, 0, "")
+	f(keeperapi.HostGateway, 0, "no further gateway can join")
+	f(keeperapi.HostMember, 13, "expires in 13")
+	f(keeperapi.HostGateway, 15, "")
 }

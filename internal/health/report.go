@@ -61,9 +61,9 @@ type Component struct {
 // Judge evaluates all rules on a view.
 func Judge(v *View) *Report {
 	r := &Report{At: v.Now, State: StateOK, Nodes: len(v.Nodes), Problems: append([]Finding{}, findings(v)...), Unseen: unseen(v), Differences: differences(v)}
-	r.Risks = slices.Concat(unfinishedRemoval(v), withoutBackup(v), unknownVariables(v))
+	r.Risks = slices.Concat(unfinishedRemovals(v), gatewayTokenEnds(v), withoutBackup(v), unknownVariables(v))
 	r.SuccessRates, r.Service = successRates(v), pushdapi.FleetService(v.answered())
-	r.Survives = survival(v)
+	r.Survives = Survival(v)
 	r.Impacts = impacts(v, r.Problems)
 	if assessed := v.assessed(); assessed != nil {
 		r.Notices, r.Acknowledged = assessed.Notices, assessed.Acknowledged
@@ -171,7 +171,7 @@ func sumNodes(v *View) string {
 			hidden++
 		}
 	}
-	return fmt.Sprintf("%d of %d ready", ready, len(v.Nodes)) + when(hidden > 0, "; %d not seen", hidden) + when(draining != nil, "; draining: %s", Names(draining))
+	return fmt.Sprintf("%d of %d ready", ready, len(v.Nodes)) + when(hidden > 0, "; %d not seen", hidden) + when(draining != nil, "; draining: %s", Names(draining)) + sumHosts(v)
 }
 
 func sumKeepers(v *View) string {

@@ -163,6 +163,7 @@ func Rules() []Rule {
 		rule("keeper_certificate_expired", Certificates, critical, "certificate expired", "", "").onFleet(onKeeperCertificates(expired)),
 		rule("keeper_certificate", Certificates, warning, "keeper certificate", "", "").onFleet(onKeeperCertificates(refused, expiring)),
 		rule("node_missing", Nodes, warning, "node missing", "pushctl trust", "").onFleet(nodesMissing),
+		rule("removal_blocked", Nodes, warning, "removal blocked", "pushctl nodes", "").onFleet(removalsBlocked),
 		rule("keeper_down", Keepers, warning, "keeper down", "pushctl keeper status", "KeeperDown").onFleet(keepersDown),
 		rule(problemKeeperLost, Keepers, warning, "keepers silent", "pushctl keeper status", "KeeperLost").onNode(0, keeperLost),
 

@@ -2,16 +2,15 @@ package health
 
 import (
 	"cmp"
-	"slices"
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
 
-// survival says which further loss a fleet from pushctl init would survive now. It returns "" for other fleets, whose
+// Survival says which further loss a fleet from pushctl init would survive now. It returns "" for other fleets, whose
 // programs may share machines.
-func survival(v *View) string {
+func Survival(v *View) string {
 	k := v.BestKeeper()
 	if k == nil || k.Hosts == 0 {
 		return ""
@@ -31,11 +30,8 @@ func survival(v *View) string {
 	if 2*(working-1) <= voters {
 		weak = append(weak, units.Plural(working, "working keeper"))
 	}
-	main, idle := storeOf(v), slices.Clone(k.Spares)
+	main := storeOf(v)
 	for _, shard := range append([]*StoreReport{main}, main.Shards...) {
-		for _, r := range shard.Replicas { // operators shut spares down, so a host with a replica is not called one
-			idle = slices.DeleteFunc(idle, func(host string) bool { return host == r.Node })
-		}
 		if shard.InSync < keeperapi.FleetKeepers && (shard.Summary != "" || main.Shards != nil) {
 			weak = append(weak, units.Plural(shard.InSync, "replica")+" in sync"+when(main.Shards != nil, " for the shard %s", cmp.Or(shard.Shard, keeperapi.MainShard)))
 		}
@@ -43,5 +39,5 @@ func survival(v *View) string {
 	if weak != nil {
 		return "no loss of a host is safe: " + strings.Join(weak, ", ")
 	}
-	return "the loss of any one host" + when(len(idle) > 0, "; spare: %s", Names(idle))
+	return "the loss of any one host" + when(len(k.Spares) > 0, "; spare: %s", Names(k.Spares))
 }

@@ -17,10 +17,10 @@ func TestSurvival(t *testing.T) {
 			store.Replicas = append(store.Replicas, pushdapi.ReplicaState{Node: "abc"[i : i+1], InSync: i < inSync})
 		}
 		if hosts > keepers {
-			k.Spares = []string{"c", "d"} // c holds a replica
+			k.Spares = []string{"d"}
 		}
 		v := &View{Keepers: []Keeper{{Status: k}}, Nodes: []Node{{Name: "a", Stats: &pushdapi.Stats{Node: "a", Inbox: &pushdapi.Inbox{State: store}}}}}
-		if got := survival(v); got != want {
+		if got := Survival(v); got != want {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
@@ -33,9 +33,12 @@ func TestSurvival(t *testing.T) {
 }
 
 func TestAdviceForADeadHost(t *testing.T) {
-	f := func(hosts, keepers int, spares []string, want string) {
+	f := func(hosts, keepers int, successor, want string) {
 		t.Helper()
-		k := &keeperapi.Status{ID: "b", LeaderID: "b", Hosts: hosts, Spares: spares}
+		k := &keeperapi.Status{ID: "b", LeaderID: "b", Hosts: hosts}
+		if hosts > 0 {
+			k.HostStates = []keeperapi.HostStatus{{Name: "a", State: keeperapi.HostMember, Successor: successor}}
+		}
 		for i := range keepers {
 			k.Members = append(k.Members, keeperapi.Member{ID: "abc"[i : i+1], Voter: true, Known: true, OK: i > 0})
 		}
@@ -44,8 +47,8 @@ func TestAdviceForADeadHost(t *testing.T) {
 			t.Errorf("%q, want %q", got, want)
 		}
 	}
-	f(5, 3, []string{"e", "d"}, "pushctl nodes remove a, and e takes over")
-	f(3, 3, nil, "pushctl nodes remove a, and add a host with pushctl invite")
-	f(2, 2, nil, "") // the keepers cannot record a removal
-	f(0, 3, nil, "") // the fleet was set up by hand
+	f(5, 3, "e", "pushctl nodes remove a, and e takes over")
+	f(3, 3, "", "pushctl nodes remove a, and add a host with pushctl invite")
+	f(2, 2, "", "") // the keepers cannot record a removal
+	f(0, 3, "", "") // the fleet was set up by hand
 }

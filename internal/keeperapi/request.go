@@ -198,6 +198,8 @@ type NodeInfo struct {
 	// differs nowhere from what it should hold.
 	Current bool    `json:"current"`
 	Drift   []Drift `json:"drift,omitempty"`
+
+	HostState HostState `json:"host_state,omitempty" added:"7"`
 }
 
 // StoppedNode is one that took its leave.
@@ -205,6 +207,8 @@ type StoppedNode struct {
 	ID      string `json:"id"`
 	Version string `json:"version,omitempty"`
 	At      Time   `json:"at_ms"`
+
+	HostState HostState `json:"host_state,omitempty" added:"7"`
 }
 
 // HealthStopped is the Health of a node that took its leave.
@@ -283,9 +287,13 @@ type Status struct {
 	UnknownVariables []string `json:"unknown_variables,omitempty" added:"6"` // begin with KEEPER_, but are not settings; at most 32
 
 	// Hosts counts the hosts of a fleet from pushctl init, without shadows. Only the leader knows Spares, which are the
-	// hosts that could take over a keeper now.
+	// spare hosts that could take over now.
 	Hosts  int      `json:"hosts,omitempty" added:"6"`
 	Spares []string `json:"spare_hosts,omitempty" added:"6"`
+
+	HostStates []HostStatus `json:"host_states,omitempty" added:"7"` // by name
+	// GatewayTokenExpires is when the last usable join token for gateways expires, or 0 if there is none.
+	GatewayTokenExpires Time `json:"gateway_token_expires_ms,omitempty" added:"7"`
 }
 
 // DiskLow is the room in bytes below which a keeper may soon take no change: a

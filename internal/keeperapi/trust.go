@@ -62,6 +62,8 @@ type Invitation struct {
 	Shadow bool `json:"shadow,omitempty"`
 	// Creator is set by the keepers. It is nil if not all of them supported command version 6 at the time.
 	Creator *Creator `json:"creator,omitempty"`
+	// Gateway invites any number of gateways.
+	Gateway bool `json:"gateway,omitempty" added:"7"`
 }
 
 // ID names a join token in lists. It reveals nothing of the secret.
@@ -81,6 +83,7 @@ type JoinToken struct {
 	Shadow  bool     `json:"shadow,omitempty"`
 	Expires Time     `json:"expires_ms"`
 	Creator *Creator `json:"creator,omitempty"`
+	Gateway bool     `json:"gateway,omitempty" added:"7"`
 }
 
 // Founding creates a fleet with its first host.
@@ -117,6 +120,7 @@ type Enrolled struct {
 	Retired      string `json:"retired,omitempty"` // see CA.Retired
 	// BackupPassphrase is only for a host with a keeper. It is empty if each host of the fleet has its own.
 	BackupPassphrase string `json:"backup_passphrase,omitempty"`
+	Gateway          bool   `json:"gateway,omitempty" added:"7"`
 }
 
 // The programs of a host that have a certificate.
@@ -187,16 +191,8 @@ type Removal struct {
 	Effects []string `json:"effects,omitempty" added:"5"`
 	// Successor is the spare host that takes over the keeper.
 	Successor string `json:"successor,omitempty" added:"6"`
-}
-
-// HandOverRequest asks the spare hosts to take over the roles of a host that is about to be removed.
-type HandOverRequest struct {
-	Why string `json:"why,omitempty"`
-}
-
-// HandOver is the response to a HandOverRequest.
-type HandOver struct {
-	Pending []string `json:"pending"` // the steps that have not finished
+	// Leaving names the hosts whose removals are under way. A running member takes turns with them.
+	Leaving []string `json:"leaving,omitempty" added:"7"`
 }
 
 // LoadReplicaStalled is 1 in the Beat.Load of a node whose replica cannot write or is not in sync.
@@ -225,7 +221,8 @@ type HostInfo struct {
 	Joined   Time   `json:"joined_ms"`
 	UpToDate bool   `json:"up_to_date"` // it has confirmed the current Bundle.Revision
 	// Shadow marks a host for mirrored traffic. It has a certificate, but gets neither a session nor the fleet secret.
-	Shadow bool `json:"shadow,omitempty"`
+	Shadow bool      `json:"shadow,omitempty"`
+	State  HostState `json:"state,omitempty" added:"7"`
 }
 
 // Trust describes a fleet's CA, hosts and rotations. It holds no secret. A fleet that was not made
@@ -303,13 +300,7 @@ func (c *Client) Rotate(ctx context.Context, r RotateRequest) error {
 
 // RemoveNode revokes a machine's identity, and starts the rotation of the secrets that it had.
 func (c *Client) RemoveNode(ctx context.Context, id string, r RemoveRequest) (out *Removal, err error) {
-	err = c.call(ctx, request{method: http.MethodPost, path: "/v1/nodes/" + url.PathEscape(id) + "/remove", in: r, out: &out,
+	err = c.call(ctx, request{method: http.MethodPost, path: nodePath(id, "remove"), in: r, out: &out,
 		key: rand.Text(), alone: true, wait: 10 * time.Second})
-	return out, err
-}
-
-// HandOver records the next step that moves a host's roles to spare hosts. Repeat it until nothing is pending.
-func (c *Client) HandOver(ctx context.Context, id string, r HandOverRequest) (out *HandOver, err error) {
-	err = c.change(ctx, http.MethodPost, "/v1/nodes/"+url.PathEscape(id)+"/handover", r, &out, 0)
 	return out, err
 }

@@ -29,8 +29,16 @@ type Fleet struct {
 	Locked bool
 	// Hosts is the number of hosts that have joined with a keeper. They are meant to hold the replicas.
 	Hosts int
+	// States has the recorded state of each joined host. Package roles chooses the members.
+	States map[string]keeperapi.HostState
 	// NewID returns a random identity.
 	NewID func() string
+}
+
+// assigned reports whether a node may get a replica: it is a member, or was set up by hand.
+func (f *Fleet) assigned(node string) bool {
+	state, joined := f.States[node]
+	return !joined || state == keeperapi.HostMember
 }
 
 // Node is a running node.
@@ -38,9 +46,6 @@ type Node struct {
 	Name, Shard string
 	Silent      bool // it has lost its session, so its offer may no longer be true
 	Stalled     bool // its replica cannot write, or is not in sync
-	// Reserve is set for a joined host of the main shard without a keeper. It gets a replica only after a removal, and
-	// after the hosts with a keeper.
-	Reserve bool
 	keeperapi.StoreOffer
 }
 
@@ -78,6 +83,12 @@ func (n Node) mayRunReplica() bool { return n.Inbox == replicated && !n.Restorin
 // because the operator may choose that store.
 func (n Node) mayReplicate() bool {
 	return n.mayRunReplica() && (n.Data == keeperapi.DataNone || n.Data == keeperapi.DataReplica)
+}
+
+// MayHold reports whether the node can keep its replica of a store, or get one.
+func (n Node) MayHold(store keeperapi.Store) bool {
+	_, holds := store.On(n.Name)
+	return n.Inbox > 0 && !n.External && (holds || store.Copies == 0 || n.mayReplicate())
 }
 
 // shard is the part of a Fleet that matters for one shard.
@@ -124,20 +135,18 @@ func (s shard) filled(store keeperapi.Store) []Node {
 	})
 }
 
-// spares returns the nodes that could take a further replica, those with an empty directory first, and reserves last.
-func (s shard) spares(store keeperapi.Store) []Node {
-	spare := func(data keeperapi.StoreData) []Node {
-		return s.offering(func(n Node) bool {
-			_, recorded := store.On(n.Name)
-			return !recorded && !n.External && n.mayReplicate() && n.Data == data
-		})
-	}
-	return reservesLast(append(spare(keeperapi.DataNone), spare(keeperapi.DataReplica)...))
+// candidates returns the nodes that are to take a further replica, those with an empty directory first.
+func (s shard) candidates(store keeperapi.Store) []Node {
+	all := append(s.unused(store, keeperapi.DataNone), s.unused(store, keeperapi.DataReplica)...)
+	return slices.DeleteFunc(all, func(n Node) bool { return !s.assigned(n.Name) })
 }
 
-func reservesLast(nodes []Node) []Node {
-	reserves := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return !n.Reserve })
-	return append(slices.DeleteFunc(nodes, func(n Node) bool { return n.Reserve }), reserves...)
+// unused returns the nodes outside the store that could run a replica, and have a kind of data.
+func (s shard) unused(store keeperapi.Store, data keeperapi.StoreData) []Node {
+	return s.offering(func(n Node) bool {
+		_, recorded := store.On(n.Name)
+		return !recorded && !n.External && n.mayReplicate() && n.Data == data
+	})
 }
 
 // empty returns a new replica on a node.

@@ -24,6 +24,8 @@ func Use(record *keeperapi.Stores, f *Fleet, node string, force bool) (*keeperap
 		return nil, "", refuse(keeperapi.CodeBusy, "the keepers have not heard from all nodes yet; try again")
 	case i < 0 || f.Nodes[i].Silent:
 		return nil, "", refuse(keeperapi.CodeUnknownNode, "no running node is named %.128q: see pushctl nodes", node)
+	case f.States[node] == keeperapi.HostGateway || f.States[node] == keeperapi.HostLeaving:
+		return nil, "", refuse(keeperapi.CodePreflight, "%s has the state %s, so it cannot hold a store: choose a member or a spare from pushctl nodes", node, f.States[node])
 	case f.Nodes[i].Inbox == 0 || f.Nodes[i].External:
 		return nil, "", refuse(keeperapi.CodePreflight, "%s has no store directory in use: restart it with --inbox and without --nats", node)
 	}
@@ -86,9 +88,14 @@ func (s shard) switchTo(store keeperapi.Store, n Node) (keeperapi.Store, string,
 		return adopt(ended, nodes), "The fleet uses the messages on " + strings.Join(namesOf(nodes), ", ") + ".", nil
 	}
 	nodes := []Node{n}
-	switch others := s.offering(func(other Node) bool { return other.Name != n.Name && other.mayReplicate() }); {
+	in := func(state keeperapi.HostState) []Node {
+		return s.offering(func(other Node) bool {
+			return other.Name != n.Name && other.mayReplicate() && s.States[other.Name] == state
+		})
+	}
+	switch others := slices.Concat(in(keeperapi.HostMember), in(""), in(keeperapi.HostSpare)); { // the members may be lost
 	case n.mayRunReplica() && len(others) >= replicated-1:
-		nodes = append(nodes, reservesLast(others)[:replicated-1]...)
+		nodes = append(nodes, others[:replicated-1]...)
 	case !n.mayRunSingle():
 		return ended, "", refuse(keeperapi.CodePreflight, "%s runs with --inbox 3, so a new store needs two more such nodes: start them first", n.Name)
 	}
@@ -122,7 +129,8 @@ func (s shard) formerReplicas(ended keeperapi.Store, n Node) []Node {
 }
 
 // Removal describes what the removal of a node does to the store, or returns why it would stop the store.
-func Removal(record *keeperapi.Stores, f *Fleet, node string) (effect string, no *keeperapi.Error) {
+// successor is the spare host that would become a member in its place, or "".
+func Removal(record *keeperapi.Stores, f *Fleet, node, successor string) (effect string, no *keeperapi.Error) {
 	name, holds := record.Nodes()[node]
 	if !holds && f.Removed[node] && record.Of("").Copies > 0 { // the removal is repeated
 		return "The store is on " + strings.Join(record.Of("").Names(), ", ") + ".", nil
@@ -137,6 +145,7 @@ func Removal(record *keeperapi.Stores, f *Fleet, node string) (effect string, no
 		others = s.offering(func(n Node) bool { return n.Name != node && slices.Contains(store.Claims, n.Name) })
 	}
 	otherFilling := slices.ContainsFunc(store.Replicas, func(r keeperapi.Replica) bool { return r.Node != node && r.Filling > 0 })
+	successor = cmp.Or(successor, cmp.Or(namesOf(s.candidates(store))...))
 	stalled := slices.IndexFunc(others, func(n Node) bool { return n.Stalled })
 	switch {
 	case f.Partial:
@@ -153,8 +162,8 @@ func Removal(record *keeperapi.Stores, f *Fleet, node string) (effect string, no
 		return "", refuse(keeperapi.CodePreflight, "without %s, only one of the store's three replicas would be running and in sync, so the store would stop: start or replace the missing replica, or wait until pushctl store shows it in sync, or add --force", node)
 	case stalled >= 0 && slices.ContainsFunc(working, func(n Node) bool { return n.Name == node && !n.Stalled }):
 		return "", refuse(keeperapi.CodePreflight, "the replica on %s cannot write or is not in sync, so the store would stop without %s: repair or remove %[1]s first (see pushctl store), or add --force", others[stalled].Name, node)
-	case len(s.spares(store)) > 0:
-		return "The replica of the store moves to " + s.spares(store)[0].Name + ".", nil
+	case successor != "":
+		return "The replica of the store moves to " + successor + ".", nil
 	}
 	return "The store goes from 3 copies to 2, and needs both hosts until a third one joins.", nil
 }
@@ -167,7 +176,7 @@ func unfinishedHandOver(record *keeperapi.Stores, f *Fleet, node string) *keeper
 	}
 	for _, r := range record.Of(f.Nodes[i].Shard).Replicas {
 		if r.Filling > 0 {
-			return refuse(keeperapi.CodePreflight, "the new replica on %s does not have all stored messages yet, so %s must stay: start or remove any host that is down, wait until pushctl store shows three replicas in sync, and repeat this command; or add --force", r.Node, node)
+			return refuse(keeperapi.CodePreflight, "the new replica on %s does not have all stored messages yet, so %s must stay: start or remove any host that is down, and wait until pushctl store shows three replicas in sync; or add --force", r.Node, node)
 		}
 	}
 	return nil
@@ -192,7 +201,7 @@ func HandOver(record *keeperapi.Stores, f *Fleet, node string) (*keeperapi.Store
 	name, holds := record.Nodes()[node]
 	s, store := shard{f, name}, normal(record.Of(name))
 	others := slices.DeleteFunc(s.filled(store), func(n Node) bool { return n.Name == node || n.Stalled })
-	pending, spares := Pending(record, f), s.spares(store)
+	pending, spares := Pending(record, f), s.candidates(store)
 	i := slices.Index(store.Names(), node)
 	if !holds || i < 0 || len(pending) > 0 || len(spares) == 0 || len(others) < replicated-1 || store.Adopting {
 		return record, pending

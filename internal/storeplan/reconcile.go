@@ -125,10 +125,10 @@ func (s shard) begin(store keeperapi.Store) keeperapi.Store {
 	case len(absent) == 0:
 		free := func(former bool) []Node {
 			return s.offering(func(n Node) bool {
-				return (n.Data == keeperapi.DataNone || n.mayReplicate()) && former == slices.ContainsFunc(store.Former, func(r keeperapi.Replica) bool { return r.Node == n.Name })
+				return s.assigned(n.Name) && (n.Data == keeperapi.DataNone || n.mayReplicate()) && former == slices.ContainsFunc(store.Former, func(r keeperapi.Replica) bool { return r.Node == n.Name })
 			})
 		}
-		return s.create(store, append(free(true), reservesLast(free(false))...))
+		return s.create(store, append(free(true), free(false)...))
 	}
 	return store
 }
@@ -210,7 +210,7 @@ func (s shard) stepSingle(store keeperapi.Store) keeperapi.Store {
 	if store.Replicas[0].From != "" {
 		return store
 	}
-	holder, spares := working[0], s.spares(store)
+	holder, spares := working[0], s.candidates(store)
 	if store.Shrinking {
 		store.Shrinking = holder.Data != keeperapi.DataSingle
 		return store
@@ -246,7 +246,7 @@ func (s shard) followMove(store keeperapi.Store) keeperapi.Store {
 	case !running && len(moved) == 1:
 		store.Replicas[0].Node = moved[0].Name
 	case running && !n.Silent && !n.older() && n.Inbox == 0:
-		if next := s.create(end(store), s.offering(func(n Node) bool { return n.Data == keeperapi.DataNone })); next.Copies > 0 {
+		if next := s.create(end(store), s.offering(func(n Node) bool { return s.assigned(n.Name) && n.Data == keeperapi.DataNone })); next.Copies > 0 {
 			return next
 		}
 	}
@@ -269,8 +269,8 @@ func (s shard) stepReplicated(store keeperapi.Store, revision uint64) keeperapi.
 		}
 	}
 	if store.Adopting {
-		for _, n := range s.spares(store) {
-			if n.Data == keeperapi.DataReplica && len(store.Replicas) < replicated {
+		for _, n := range s.unused(store, keeperapi.DataReplica) {
+			if len(store.Replicas) < replicated {
 				store.Replicas = append(store.Replicas, existing(n))
 			}
 		}
@@ -314,7 +314,7 @@ func (s shard) replaceOne(store keeperapi.Store, revision uint64) keeperapi.Stor
 		return store
 	}
 	successor := func(n Node) keeperapi.Replica { return s.successor(n, revision) }
-	spares := s.spares(store)
+	spares := s.candidates(store)
 	if len(store.Replicas) < replicated && len(spares) > 0 {
 		store.Replicas = append(store.Replicas, successor(spares[0]))
 		return store
@@ -322,11 +322,11 @@ func (s shard) replaceOne(store keeperapi.Store, revision uint64) keeperapi.Stor
 	for i, r := range store.Replicas {
 		n, running := s.node(r.Node)
 		// A node that has only stopped may return, so an idle spare does not replace it.
-		spare := slices.IndexFunc(spares, func(spare Node) bool { return running || spare.Recent && !spare.Reserve })
+		spare := slices.IndexFunc(spares, func(spare Node) bool { return running || spare.Recent })
 		switch {
 		case n.Silent || slices.Contains(namesOf(working), r.Node) && !s.mayRebuild(store, n):
 			continue
-		case running && n.mayRunReplica():
+		case running && n.mayRunReplica() && s.assigned(n.Name):
 			store.Replicas[i] = successor(n)
 		case spare >= 0:
 			store.Replicas[i] = successor(spares[spare])

@@ -15,11 +15,11 @@ func TestStalledReplica(t *testing.T) {
 		fleet.Nodes = append(fleet.Nodes, Node{Name: name, Stalled: name == "c", StoreOffer: offer})
 		store.Replicas = append(store.Replicas, keeperapi.Replica{Node: name, Dir: name})
 	}
-	fleet.Nodes = append(fleet.Nodes, Node{Name: "d", Reserve: true, StoreOffer: keeperapi.StoreOffer{Dir: "d", Inbox: 3, Joined: true}})
+	fleet.Nodes = append(fleet.Nodes, Node{Name: "d", StoreOffer: keeperapi.StoreOffer{Dir: "d", Inbox: 3, Joined: true}})
 	record := &keeperapi.Stores{ID: "id", Revision: 1, Shards: []keeperapi.Store{store}}
 	f := func(node, want, holders string) {
 		t.Helper()
-		effect, no := Removal(record, fleet, node)
+		effect, no := Removal(record, fleet, node, "")
 		if no != nil {
 			effect = no.Message
 		}
@@ -43,11 +43,11 @@ func TestHostStaysUntilItsSuccessorIsFull(t *testing.T) {
 		}
 		replicas := []keeperapi.Replica{{Node: "a", Dir: "a"}, {Node: "b", Dir: "b"}, {Node: "d", Dir: "d", Filling: 2}}
 		record := &keeperapi.Stores{ID: "id", Revision: 2, Shards: []keeperapi.Store{{Generation: 1, Copies: 3, Replicas: replicas}}}
-		if _, no := Removal(record, fleet, "c"); no == nil || !strings.Contains(no.Message, "so c must stay") {
+		if _, no := Removal(record, fleet, "c", ""); no == nil || !strings.Contains(no.Message, "so c must stay") {
 			t.Errorf("while %s is down: got %v", stopped, no)
 		}
 		replicas[2].Filling = 0
-		if _, no := Removal(record, fleet, "c"); no != nil {
+		if _, no := Removal(record, fleet, "c", ""); no != nil {
 			t.Errorf("after the copy, while %s is down: got %v", stopped, no)
 		}
 	}

@@ -92,7 +92,7 @@ func TestRemovalKeepsTheStore(t *testing.T) {
 		t.Helper()
 		fleet := fleetOf(running...)
 		fleet.Locked = false
-		got, no := Removal(record, fleet, node)
+		got, no := Removal(record, fleet, node, "")
 		if no != nil {
 			got = "refused: " + no.Message
 		}

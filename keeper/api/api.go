@@ -164,6 +164,8 @@ func (s *Server) routes() []route {
 		{"DELETE", "/v1/nodes/{id}", operate, s.leader(s.forgetNode)},
 		{"POST", "/v1/nodes/{id}/remove", admin, taking(s, s.removeNode)},
 		{"POST", "/v1/nodes/{id}/handover", admin, taking(s, s.handOver)},
+		{"POST", "/v1/nodes/{id}/leaving", admin, taking(s, s.beginRemoval)},
+		{"DELETE", "/v1/nodes/{id}/leaving", admin, s.leader(s.cancelRemoval)},
 		{"GET", "/v1/trust", read, s.linear(s.trust)},
 		{"POST", "/v1/invitations", admin, taking(s, s.invite)},
 		{"GET", "/v1/invitations", admin, s.linear(s.joinTokens)},

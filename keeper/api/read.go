@@ -185,11 +185,13 @@ func list[T any](l []T) []T {
 func (s *Server) nodes(*http.Request) (any, error) {
 	now, current := s.cfg.Now(), s.cfg.State.ValuesRevision()
 	seen := s.cfg.Sessions.Seen()
-	all := s.cfg.State.Nodes()
+	all, states := s.cfg.State.Nodes(), s.cfg.State.HostStates()
 	out := make([]keeperapi.NodeInfo, 0, len(all))
 	for _, n := range all {
 		at, connected := seen[n.ID]
-		out = append(out, nodeInfo(n, at, connected, now, current))
+		info := nodeInfo(n, at, connected, now, current)
+		info.HostState = states[n.ID]
+		out = append(out, info)
 	}
 	return out, nil
 }
@@ -198,7 +200,11 @@ func (s *Server) nodes(*http.Request) (any, error) {
 const stoppedFor = 24 * 3600 * 1000
 
 func (s *Server) stopped(*http.Request) (any, error) {
-	return s.cfg.State.Stopped(s.cfg.Now() - stoppedFor), nil
+	all, states := s.cfg.State.Stopped(s.cfg.Now()-stoppedFor), s.cfg.State.HostStates()
+	for i := range all {
+		all[i].HostState = states[all[i].ID]
+	}
+	return all, nil
 }
 
 func nodeInfo(n keeperapi.Node, at nodes.Seen, connected bool, now keeperapi.Time, current uint64) keeperapi.NodeInfo {

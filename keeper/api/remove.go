@@ -7,21 +7,41 @@ import (
 	"net/http"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/keeper/roles"
 	"github.com/pushfleet/pushfleet/keeper/state"
-	"github.com/pushfleet/pushfleet/keeper/trust"
 )
 
 func (s *Server) removeNode(ctx context.Context, r *http.Request, who identity, b *keeperapi.RemoveRequest) (any, error) {
-	id, t := r.PathValue("id"), s.cfg.State.Trust()
+	defer s.cfg.Trust.LockHosts()()
+	return s.remove(ctx, r.PathValue("id"), who, b)
+}
+
+// storeRemoval is roles.StoreRemoval. holds reports whether the record names the node.
+func (s *Server) storeRemoval(id string) (effect string, holds bool, no *keeperapi.Error) {
+	f := s.cfg.Trust.Fleet()
+	_, holds = f.Record.Nodes()[id]
+	effect, no = roles.StoreRemoval(f, id)
+	return effect, holds, no
+}
+
+// remove checks a removal, and makes it unless it is a dry run. The caller holds LockHosts.
+func (s *Server) remove(ctx context.Context, id string, who identity, b *keeperapi.RemoveRequest) (*keeperapi.Removal, error) {
+	t := s.cfg.State.Trust()
 	host, joined := t.Hosts[id]
-	effect, isReplica, stops := s.cfg.Sessions.StoreRemoval(id)
+	effect, isReplica, stops := s.storeRemoval(id)
+	_, running := s.cfg.Sessions.Seen()[id]
+	_, leaving := t.Departure(id)
+	waits := b.DryRun && !b.Force && running && len(t.Leaving()) > 0 && (leaving || joined && (host.Keeper || isReplica))
+	if waits { // the leader checks the store when the host's turn comes
+		stops = nil
+	}
 	if stops != nil && !b.Force {
 		s.cfg.Sessions.AwaitReplicas(ctx)
-		effect, isReplica, stops = s.cfg.Sessions.StoreRemoval(id)
+		effect, isReplica, stops = s.storeRemoval(id)
 	}
 	_, registered := s.cfg.State.Node(id)
 	repeated := t.Refuses(id) != nil
-	if !registered && !joined && !isReplica && !s.isStopped(id) && !repeated {
+	if !registered && !joined && !isReplica && !s.isStopped(id) && !t.IsRetired(id) && !repeated {
 		return nil, s.noNode(id)
 	}
 	if who.Token != "" && (who.Token == b.Token || who.Token == keeperapi.HostAdmin(id)) {
@@ -31,17 +51,16 @@ func (s *Server) removeNode(ctx context.Context, r *http.Request, who identity, 
 	if stops != nil && !b.Force && (!repeated || undecided) {
 		return nil, cmp.Or(s.cfg.Trust.CheckMajority(id), error(stops)) // --force overrides only the latter
 	}
-	plan := removalPlan{host: host, keepers: len(t.Keepers()), replica: isReplica, store: effect, forced: stops != nil}
-	_, plan.running = s.cfg.Sessions.Seen()[id]
+	plan := removalPlan{host: host, keepers: len(t.Keepers()), replica: isReplica, store: effect, forced: stops != nil, running: running}
 	plan.nodes = s.cfg.Sessions.Len()
-	plan.successor = s.cfg.Trust.Successor(id)
+	plan.successor, _ = roles.Successors(s.cfg.Trust.Fleet(), id)
 
 	removal := state.Removal{Node: id, Token: b.Token, Replaced: b.Replaced}
 	tokenGone := repeated && b.Token != "" && !s.cfg.State.HasToken(b.Token)
 	if tokenGone {
 		removal.Token = ""
 	}
-	out, err := s.cfg.Trust.Remove(ctx, trust.Caller{Who: who.Who, From: who.From, Why: b.Why}, removal, b.DryRun)
+	out, err := s.cfg.Trust.Remove(ctx, who.caller(b.Why), removal, b.DryRun)
 	if err != nil {
 		return nil, err
 	}
@@ -49,20 +68,33 @@ func (s *Server) removeNode(ctx context.Context, r *http.Request, who identity, 
 		out.Warnings = append(out.Warnings, fmt.Sprintf("no token is named %.128q; unless an earlier run has revoked it, see pushctl keeper tokens", b.Token))
 	}
 	out.Store, out.Successor = effect, plan.successor
+	if waits {
+		out.Leaving = t.Leaving()
+	}
 	if !repeated {
 		out.Parts, out.Effects = plan.parts(), plan.effects()
 	}
 	return out, nil
 }
 
-// handOver moves the keeper first, so that the replica follows it to the same host.
-func (s *Server) handOver(ctx context.Context, r *http.Request, who identity, b *keeperapi.HandOverRequest) (any, error) {
+func (s *Server) beginRemoval(ctx context.Context, r *http.Request, who identity, b *keeperapi.LeaveRequest) (any, error) {
+	defer s.cfg.Trust.LockHosts()()
 	id := r.PathValue("id")
-	pending, err := s.cfg.Trust.HandOverKeeper(ctx, trust.Caller{Who: who.Who, From: who.From, Why: b.Why}, id)
-	if err == nil && len(pending) == 0 {
-		pending, err = s.cfg.Sessions.HandOverReplica(ctx, id, who.Who, b.Why)
+	if state := s.cfg.State.HostStates()[id]; state == "" || state == keeperapi.HostGateway {
+		return nil, refuse(keeperapi.CodeNotFound, "no member or spare is named %.128q: see pushctl nodes", id)
 	}
-	return &keeperapi.HandOver{Pending: pending}, err
+	if _, err := s.remove(ctx, id, who, &keeperapi.RemoveRequest{Token: b.Token, Why: b.Why, DryRun: true}); err != nil {
+		return nil, err
+	}
+	return nil, s.cfg.Trust.Leave(ctx, who.caller(b.Why), id, true, b.Token)
+}
+
+func (s *Server) cancelRemoval(ctx context.Context, r *http.Request, who identity) (any, error) {
+	return nil, s.cfg.Trust.Stay(ctx, who.caller(""), r.PathValue("id"))
+}
+
+func (s *Server) handOver(ctx context.Context, r *http.Request, who identity, b *keeperapi.HandOverRequest) (any, error) {
+	return s.cfg.Trust.HandOver(ctx, who.caller(b.Why), r.PathValue("id"), r.URL.Query().Has("recorded"))
 }
 
 // removalPlan is the fleet before the removal of a node.

@@ -70,7 +70,7 @@ func (s *Server) renew(w http.ResponseWriter, r *http.Request, who identity) err
 			return err
 		}
 	}
-	out, err := s.cfg.Trust.Renew(ctx, b, leads)
+	out, err := s.cfg.Trust.Renew(ctx, peer(r), b, leads)
 	if err != nil {
 		return err
 	}
@@ -99,10 +99,17 @@ func (s *Server) restored(w http.ResponseWriter, r *http.Request, _ identity) er
 	return writeJSON(w, struct{}{})
 }
 
+func (who identity) caller(why string) trust.Caller {
+	return trust.Caller{Who: who.Who, From: who.From, Why: why}
+}
+
 func (s *Server) trust(*http.Request) (any, error) { return s.cfg.Trust.Status() }
 
 func (s *Server) invite(ctx context.Context, r *http.Request, who identity, b *keeperapi.Invitation) (any, error) {
 	b.Creator = &keeperapi.Creator{Who: who.Who, Token: who.Token}
+	if b.Gateway {
+		return nil, s.cfg.Trust.InviteGateways(ctx, who.caller(""), *b)
+	}
 	err := s.simple(ctx, r, who, state.OpInvite, *b)
 	if no, ok := errors.AsType[*keeperapi.Error](err); ok && no.Code == keeperapi.CodeVersion && !b.Shadow { // hosts must be able to join during an upgrade
 		s.cfg.Log.Warn("cannot record the creator of a join token, so removing the creator's token will not revoke it", "id", b.ID(), "who", who.Who, "err", err)
@@ -113,10 +120,13 @@ func (s *Server) invite(ctx context.Context, r *http.Request, who identity, b *k
 }
 
 func (s *Server) joinTokens(*http.Request) (any, error) {
-	return s.cfg.State.Trust().JoinTokens(s.cfg.Now()), nil
+	return append(s.cfg.State.Trust().JoinTokens(s.cfg.Now()), s.cfg.State.GatewayTokens(s.cfg.Now())...), nil
 }
 
 func (s *Server) revokeJoinToken(ctx context.Context, r *http.Request, who identity) (any, error) {
+	if id := r.PathValue("id"); trust.IsGatewayToken(s.cfg.State.Trust(), id) {
+		return nil, s.cfg.Trust.RevokeGatewayToken(ctx, who.caller(""), id)
+	}
 	return nil, s.simple(ctx, r, who, state.OpRevoke, state.Revocation{ID: r.PathValue("id")})
 }
 
@@ -124,7 +134,7 @@ func (s *Server) rotate(ctx context.Context, _ *http.Request, who identity, b *k
 	if b.What == keeperapi.RotateCertificate {
 		return nil, s.cfg.ACME.Renew()
 	}
-	return nil, s.cfg.Trust.Rotate(ctx, trust.Caller{Who: who.Who, From: who.From, Why: b.Why}, b)
+	return nil, s.cfg.Trust.Rotate(ctx, who.caller(b.Why), b)
 }
 
 func (s *Server) isStopped(id string) bool {
@@ -136,7 +146,7 @@ func (s *Server) tokenRemoved(ctx context.Context, who identity, token string) {
 	if !s.cfg.Sessions.ForgetToken(token) {
 		return
 	}
-	by := trust.Caller{Who: who.Who, From: who.From, Why: "the token " + token + " was removed"}
+	by := who.caller("the token " + token + " was removed")
 	if err := s.cfg.Trust.Rotate(ctx, by, &keeperapi.RotateRequest{What: keeperapi.RotateSecret}); err != nil {
 		s.cfg.Log.Warn("cannot rotate the fleet secret, which nodes that used the removed token still know: run pushctl rotate secret", "token", token, "err", err)
 	}

@@ -35,7 +35,7 @@ func (m *Member) openIdentity() (err error) {
 			return m.state.Trust().Revision
 		},
 		Local: func(ctx context.Context, r *keeperapi.RenewRequest) (*keeperapi.Bundle, error) {
-			return m.trust.Renew(ctx, r, m.Leads() && m.Linearize(ctx) == nil)
+			return m.trust.Renew(ctx, "", r, m.Leads() && m.Linearize(ctx) == nil)
 		}})
 	if err != nil || len(c.Store.Join) > 0 {
 		return err

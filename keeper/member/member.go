@@ -262,7 +262,7 @@ func (m *Member) leadTerm(ctx context.Context, term uint64) {
 		pause(reign, time.Second)
 	} else {
 		work.Go(func() { m.trust.Run(reign) })
-		work.Go(func() { m.trust.KeepKeepers(reign) })
+		work.Go(func() { m.trust.KeepHosts(reign) })
 		work.Go(func() { m.seedItems(reign) })
 		work.Go(func() { m.acme.Run(reign) })
 		m.nodes.Open(reign, func() string { return m.successor(ctx) })
@@ -292,12 +292,19 @@ func (m *Member) Leads() bool {
 	return l.Self && m.state.Unread() == 0
 }
 
+// Supports returns a refusal unless all keepers read the commands of a version.
+func (m *Member) Supports(ctx context.Context, version int) error {
+	err := m.store.Readable(ctx, version)
+	if errors.Is(err, store.ErrOldMember) {
+		return &keeperapi.Error{Code: keeperapi.CodeVersion, Message: "this operation needs a newer release on all keepers: " + err.Error()}
+	}
+	return m.apiError(err)
+}
+
 // Propose commits a command, stamps its time, and returns the state's answer.
 func (m *Member) Propose(ctx context.Context, c state.Command) (keeperapi.Result, error) {
-	if err := m.store.Readable(ctx, c.Needs()); errors.Is(err, store.ErrOldMember) {
-		return keeperapi.Result{}, &keeperapi.Error{Code: keeperapi.CodeVersion, Message: "this operation needs a newer release on all keepers: " + err.Error()}
-	} else if err != nil {
-		return keeperapi.Result{}, m.apiError(err)
+	if err := m.Supports(ctx, c.Needs()); err != nil {
+		return keeperapi.Result{}, err
 	}
 	c.At = m.clock.Now()
 	text, err := state.Encode(c)
@@ -373,7 +380,7 @@ func (m *Member) Status() keeperapi.Status {
 		UptimeMS: time.Since(m.began).Milliseconds(), Members: []keeperapi.Member{}, DiskFree: s.DiskFree, Certificates: m.certificates()}
 	out.UnknownVariables = m.cfg.UnknownVariables
 	out.HostProblems = m.trust.HostProblems()
-	out.Hosts, out.Spares = m.trust.Spares()
+	m.trust.DescribeHosts(&out)
 	if m.Leads() {
 		out.ACME = m.acme.Status()
 	}

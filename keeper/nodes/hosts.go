@@ -1,6 +1,7 @@
 package nodes
 
 import (
+	"cmp"
 	"context"
 	"net"
 	"net/netip"
@@ -12,6 +13,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/keeper/roles"
+	"github.com/pushfleet/pushfleet/keeper/state"
 )
 
 // lookupMax limits the resolution of a host's address.
@@ -83,13 +85,14 @@ func (d *Sessions) claimAgainst(registered *keeperapi.Node) roles.Claim {
 		Leased: registered.DeadFor(d.cfg.Now()) <= 0 || time.Since(d.peers.ledAt) < d.cfg.Timing.Lease/2}
 }
 
-// comesFrom reports whether a connection's source, as HOST:PORT, is an IP address or DNS name.
+// comesFrom reports whether a connection's source, with or without a port, is an IP address or DNS name.
 func comesFrom(ctx context.Context, source, address string) bool {
 	ctx, cancel := context.WithTimeout(ctx, lookupMax)
 	defer cancel()
-	from, _ := netip.ParseAddrPort(source)
+	host, _, _ := net.SplitHostPort(source)
+	from, _ := netip.ParseAddr(cmp.Or(host, source))
 	all, _ := net.DefaultResolver.LookupNetIP(ctx, "ip", address) // without an answer, the lease decides
-	return slices.ContainsFunc(all, func(ip netip.Addr) bool { return ip.Unmap() == from.Addr().Unmap() })
+	return slices.ContainsFunc(all, func(ip netip.Addr) bool { return ip.Unmap() == from.Unmap() })
 }
 
 // CheckMove refuses a new address for a host whose node still runs with the recorded address.
@@ -102,20 +105,10 @@ func (d *Sessions) CheckMove(host, recorded string) *keeperapi.Error {
 	return nil
 }
 
-// Hosts returns what the nodes show of the joined hosts. The caller adds the state of their keepers.
-func (d *Sessions) Hosts() (hosts []roles.Host) {
-	main := d.cfg.State.Stores().Of("")
-	for name, h := range d.cfg.State.Trust().Hosts {
-		if !h.Shadow {
-			_, replica := main.On(name)
-			hosts = append(hosts, roles.Host{Name: name, Keeper: h.Keeper, Running: d.connected(name), Replica: replica})
-		}
-	}
-	d.peers.mu.Lock()
-	defer d.peers.mu.Unlock()
-	for i := range hosts {
-		hosts[i].Shard = d.peers.all[hosts[i].Name].Shard != ""
-	}
-	slices.SortFunc(hosts, func(a, b roles.Host) int { return strings.Compare(a.Name, b.Name) })
-	return hosts
+// ClaimAddress describes a machine that connects from source, and wants the address of a host.
+func (d *Sessions) ClaimAddress(ctx context.Context, source string, h state.Host) roles.Claim {
+	registered, _ := d.cfg.State.Node(h.Name)
+	claim := d.claimAgainst(&registered)
+	claim.AtHome = comesFrom(ctx, source, h.Address)
+	return claim
 }

@@ -126,12 +126,21 @@ func (p *peers) follow(t *state.Trust, now keeperapi.Time) {
 	keys := keeperapi.Peers{Secret: t.Secret.Current, Accepted: t.Secret.Others(), SecretStep: t.Secret.Step, Origin: t.Origin, TrustRevision: t.Revision}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for name, r := range t.Removed {
-		if now-r.At < removedFor {
+	remove := func(name string, at keeperapi.Time) {
+		if now-at < removedFor {
 			keys.Removed = append(keys.Removed, name)
+			p.changed = p.changed || !slices.Contains(p.keys.Removed, name)
 		}
 		if _, listed := p.all[name]; listed {
 			p.drop(name)
+		}
+	}
+	for name, r := range t.Removed {
+		remove(name, r.At)
+	}
+	for _, r := range t.Retired {
+		if _, reused := t.Hosts[r.Name]; !reused && now-r.At < removedFor {
+			remove(r.Name, r.At)
 		}
 	}
 	p.changed = p.changed || keys.Secret != p.keys.Secret || keys.SecretStep != p.keys.SecretStep || keys.TrustRevision != p.keys.TrustRevision

@@ -2,6 +2,7 @@ package nodes
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"maps"
 	"net"
@@ -20,8 +21,8 @@ func (s *session) barred() *keeperapi.Error {
 	if no := s.all.cfg.State.Trust().Refuses(s.join.ID); no != nil {
 		return no
 	}
-	if t := s.all.cfg.State.Trust(); s.hash != "" && t.Hosts[s.host].Hash != s.hash { // another host has the name now
-		return t.RemovedByHash(s.hash)
+	if t := s.all.cfg.State.Trust(); s.hash != "" && t.Hosts[s.host].Hash != s.hash { // the name is free, or another host has it
+		return cmp.Or(t.RemovedByHash(s.hash), &keeperapi.Error{Code: keeperapi.CodeToken, Message: "the gateway " + s.host + " was retired; it rejoins by itself"})
 	}
 	if s.host != "" && s.host != s.join.ID {
 		return &keeperapi.Error{Code: keeperapi.CodeRole, Message: "this token belongs to the host " + s.host + ": use --node-name " + s.host}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/storeplan"
+	"github.com/pushfleet/pushfleet/keeper/roles"
 	"github.com/pushfleet/pushfleet/keeper/state"
 )
 
@@ -62,7 +63,7 @@ func newStoreID() string { return rand.Text()[:16] }
 func (p *peers) observe(committed *keeperapi.Stores, t *state.Trust, connected func(node string) bool) (*keeperapi.Stores, *storeplan.Fleet, map[string]string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	f := &storeplan.Fleet{Partial: p.partial || !p.looked, Removed: map[string]bool{}, Hosts: len(t.Keepers()), NewID: newStoreID,
+	f := &storeplan.Fleet{Partial: p.partial || !p.looked, Removed: map[string]bool{}, Hosts: len(t.Keepers()), States: t.States(), NewID: newStoreID,
 		Locked: !t.Secret.Due && len(t.Secret.Others()) == 0}
 	for name := range t.Removed {
 		f.Removed[name] = true
@@ -72,8 +73,9 @@ func (p *peers) observe(committed *keeperapi.Stores, t *state.Trust, connected f
 		peer.Store = p.stores.offers[name]
 		n := storeplan.NodeOf(peer)
 		n.Silent = !connected(name)
-		host, joined := t.Hosts[name]
-		n.Reserve = joined && !host.Keeper && n.Shard == ""
+		if f.States[name] == keeperapi.HostGateway { // whatever its configuration says
+			n.StoreOffer = keeperapi.StoreOffer{}
+		}
 		f.Nodes = append(f.Nodes, n)
 	}
 	record := storeplan.WithClaims(storeplan.Newer(committed, p.stores.brought), p.stores.claims, f.NewID)
@@ -199,18 +201,7 @@ func (d *Sessions) ChangeStores(ctx context.Context, who string, change *keepera
 	return out, d.record(ctx, next, who, change.Why)
 }
 
-// StoreRemoval is storeplan.Removal. holds reports whether the record names the node.
-func (d *Sessions) StoreRemoval(node string) (effect string, holds bool, no *keeperapi.Error) {
-	record, f := d.observeReplicas()
-	shard, holds := record.Nodes()[node]
-	if holds && shard != "" && !slices.Contains(d.cfg.State.Placement().OrEmpty().Shards, shard) { // it has no messages yet
-		return "", true, nil
-	}
-	effect, no = storeplan.Removal(record, f, node)
-	return effect, holds, no
-}
-
-// observeReplicas is peers.observe with the replicas' own reports, which only an operator's changes depend on.
+// observeReplicas is peers.observe with the replicas' own reports, on which only moves and removals depend.
 func (d *Sessions) observeReplicas() (*keeperapi.Stores, *storeplan.Fleet) {
 	record, f, _ := d.peers.observe(d.cfg.State.Stores(), d.cfg.State.Trust(), d.connected)
 	for i, n := range f.Nodes {
@@ -237,15 +228,23 @@ func (d *Sessions) AwaitReplicas(ctx context.Context) {
 	}
 }
 
-// HandOverReplica records the result of storeplan.HandOver, and returns the steps that are pending.
-func (d *Sessions) HandOverReplica(ctx context.Context, node, who, why string) ([]string, error) {
+// Fleet returns what the leader knows of the nodes and the stores.
+func (d *Sessions) Fleet() *roles.Fleet {
+	record, f := d.observeReplicas()
+	return &roles.Fleet{Fleet: *f, Record: record, Shards: d.cfg.State.Placement().OrEmpty().Shards}
+}
+
+// MoveReplica records a result of storeplan.HandOver. It does nothing if the record has changed since, because the
+// caller then decides again.
+func (d *Sessions) MoveReplica(ctx context.Context, next *keeperapi.Stores, who, why string) error {
 	d.recording.Lock()
 	defer d.recording.Unlock()
-	record, f := d.observeReplicas()
-	next, pending := storeplan.HandOver(record, f, node)
-	if next == record {
-		return pending, nil
+	if now := d.cfg.State.Stores(); now == nil || now.ID != next.ID || now.Revision+1 != next.Revision {
+		return nil
 	}
 	defer d.wake()
-	return pending, d.record(ctx, next, who, why)
+	d.peers.mu.Lock()
+	next = storeplan.WithWrites(next, d.peers.stores.writes)
+	d.peers.mu.Unlock()
+	return d.record(ctx, next, who, why)
 }

@@ -303,7 +303,7 @@ func (s *scenario) remove(h *host) {
 		return
 	}
 	record, f, _ := s.leader.observe(s.record, &s.trust, s.connected)
-	effect, no := storeplan.Removal(record, f, h.name)
+	effect, no := storeplan.Removal(record, f, h.name, "")
 	if no != nil {
 		return
 	}

@@ -1,63 +1,133 @@
-// Package roles decides which hosts of a fleet run a keeper, and which process may act for a host. All its functions
-// are pure. Package storeplan decides which hosts hold the replicas.
+// Package roles decides which hosts of a fleet are its members, and so run the keepers and hold the replicas. It also
+// decides when a leaving host is removed, and which process may act for a host. It does no I/O. Package
+// storeplan moves the data between the members that this package has chosen.
 package roles
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/storeplan"
 )
 
-// Host is a joined host that is not a shadow, as the leader of the keepers sees it.
-type Host struct {
-	Name    string
-	Keeper  bool // by the record
-	Voter   bool // its keeper is a voting member
-	Standby bool // its keeper is waiting for the role
-	Running bool // its node has a session
-	Replica bool // it holds a replica of the main shard
-	Shard   bool // its node belongs to another shard
+// Fleet is what the leader of the keepers knows.
+type Fleet struct {
+	storeplan.Fleet // the nodes, and the recorded states of the hosts
+	Record          *keeperapi.Stores
+	Shards          []string           // the further shards that are in use
+	Keepers         map[string]bool    // the hosts that have the keeper's role
+	Raft            []keeperapi.Member // the keepers that have joined the cluster
+	Standby         map[string]bool    // the hosts whose keeper is ready for the role
+	Leaving         []string           // in the order of the requests
+	Staying         map[string]bool    // the leaving hosts that only hand over their roles
 }
 
-// Spares returns the hosts that could take over a keeper, the best first. A keeper goes where a replica of the main shard
-// is or can be, because pushctl recover needs both on one host.
-func Spares(hosts []Host) (names []string) {
-	rank := func(h Host) int {
-		return slices.Index([]bool{h.Replica, !h.Shard, true}, true)
+// host is a member or a spare.
+type host struct {
+	name, shard     string
+	member, running bool
+	keeper, replica bool
+	mayHold         bool // a replica
+}
+
+// compare is the one ranking of hosts. Keepers and replicas go to the same hosts, above all in the main shard, because
+// pushctl recover needs both on one host. Otherwise nothing moves without need.
+func compare(a, b host) int {
+	prefer := func(a, b bool) int {
+		switch {
+		case a == b:
+			return 0
+		case a:
+			return -1
+		}
+		return 1
 	}
-	for _, h := range slices.SortedFunc(slices.Values(hosts), func(a, b Host) int { return cmp.Or(rank(a)-rank(b), cmp.Compare(a.Name, b.Name)) }) {
-		if !h.Keeper && h.Standby && h.Running {
-			names = append(names, h.Name)
+	return cmp.Or(prefer(a.keeper, b.keeper), prefer(a.shard == "", b.shard == ""), prefer(a.replica, b.replica),
+		prefer(a.member, b.member), cmp.Compare(a.name, b.name))
+}
+
+func (f *Fleet) node(name string) (n storeplan.Node, running bool) {
+	i, running := slices.BinarySearchFunc(f.Nodes, name, func(n storeplan.Node, name string) int { return cmp.Compare(n.Name, name) })
+	if running {
+		n = f.Nodes[i]
+	}
+	return n, running
+}
+
+func (f *Fleet) runs(name string) bool {
+	_, running := f.node(name)
+	return running
+}
+
+// ranked returns the members and spares, the best first.
+func (f *Fleet) ranked() (hosts []host) {
+	holders := f.Record.Nodes()
+	for name, state := range f.States {
+		if state != keeperapi.HostMember && state != keeperapi.HostSpare {
+			continue
+		}
+		n, running := f.node(name)
+		h := host{name: name, shard: n.Shard, member: state == keeperapi.HostMember, running: running, keeper: f.Keepers[name]}
+		if !running {
+			h.shard = holders[name]
+		}
+		store := f.Record.Of(h.shard)
+		_, h.replica = store.On(name)
+		// A host that is down keeps its replica, because it may return. A single store waits for the keepers' hosts,
+		// because they may just have joined.
+		h.mayHold = n.MayHold(store) || !running && (h.replica || h.keeper && store.Copies == 1)
+		hosts = append(hosts, h)
+	}
+	slices.SortFunc(hosts, compare)
+	return hosts
+}
+
+// Assignment names the hosts that should have each role, the best first.
+type Assignment struct {
+	Keepers  []string
+	Replicas []string // of all shards
+}
+
+// Assign gives the best hosts the three keepers, and the three replicas of each shard. Gateways and leaving hosts get
+// nothing. A keeper is never taken away, because its disk has the CA's key.
+func Assign(f *Fleet) (a Assignment) {
+	hosts := f.ranked()
+	for i, h := range hosts {
+		if h.keeper || len(a.Keepers) < keeperapi.FleetKeepers && h.running && f.Standby[h.name] {
+			a.Keepers = append(a.Keepers, h.name)
+			hosts[i].keeper = true
 		}
 	}
-	return names
-}
-
-// Promote returns the host that gets a keeper next, or "". leaving names a host that is about to be removed, or is "".
-// A keeper that is down still counts, because it may return.
-func Promote(hosts []Host, leaving string) string {
-	staying := without(hosts, leaving)
-	keepers := slices.DeleteFunc(slices.Clone(staying), func(h Host) bool { return !h.Keeper })
-	if spares := Spares(staying); len(keepers) < keeperapi.FleetKeepers && len(spares) > 0 {
-		return spares[0]
-	}
-	return ""
-}
-
-// Pending describes the steps until the running hosts, without the leaving one, have all the keepers that they can have.
-func Pending(hosts []Host, leaving string) (pending []string) {
-	if next := Promote(hosts, leaving); next != "" {
-		pending = append(pending, next+" is taking over a keeper")
-	}
-	for _, h := range without(hosts, leaving) {
-		if h.Keeper && !h.Voter && h.Running {
-			pending = append(pending, h.Name+" is starting its keeper")
+	slices.SortFunc(hosts, compare)
+	replicas := map[string]int{}
+	for _, h := range hosts {
+		if h.mayHold && replicas[h.shard] < keeperapi.FleetKeepers {
+			a.Replicas = append(a.Replicas, h.name)
+			replicas[h.shard]++
 		}
 	}
-	return pending
+	return a
 }
 
-func without(hosts []Host, name string) []Host {
-	return slices.DeleteFunc(slices.Clone(hosts), func(h Host) bool { return h.Name == name })
+// Successors returns the hosts that would get the keeper and the replica of a host if it left. Either may be "".
+func Successors(f *Fleet, name string) (keeper, replica string) {
+	without := *f
+	without.States = maps.Clone(f.States)
+	delete(without.States, name)
+	before, after := Assign(f), Assign(&without)
+	added := func(before, after []string) string {
+		return cmp.Or(slices.DeleteFunc(after, func(name string) bool { return slices.Contains(before, name) })...)
+	}
+	return added(before.Keepers, after.Keepers), added(before.Replicas, after.Replicas)
+}
+
+// StoreRemoval is storeplan.Removal with the host that would take over the replica.
+func StoreRemoval(f *Fleet, name string) (effect string, no *keeperapi.Error) {
+	if shard := f.Record.Nodes()[name]; shard != "" && !slices.Contains(f.Shards, shard) { // it has no messages yet
+		return "", nil
+	}
+	_, successor := Successors(f, name)
+	return storeplan.Removal(f.Record, &f.Fleet, name, successor)
 }

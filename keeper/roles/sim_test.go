@@ -10,7 +10,6 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/storeplan"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 	"github.com/pushfleet/pushfleet/keeper/roles"
 	"github.com/pushfleet/pushfleet/keeper/state"
@@ -21,11 +20,12 @@ var (
 	simSeeds = flag.Uint64("sim.seeds", 0, "the number of seeds of TestSimulatedHosts")
 )
 
-// TestSimulatedHosts lets hosts join, fail and leave in any order, with reused names and copied disks. The roles must
-// follow the hosts, a removed host must learn of its removal, and a copy must get nothing while its original runs.
+// TestSimulatedHosts lets hosts join, fail and leave in any order, with overlapping joins and removals, reused names
+// and copied disks. The roles must follow the hosts, no store may need a spare or a gateway, a removed host must learn of
+// its removal, and a copy must get nothing while its original runs.
 func TestSimulatedHosts(t *testing.T) {
 	reached := map[string]int{}
-	events := []string{"promote", "hand over the replica", "reuse the name", "refuse the removed", "refuse the copy", "refuse the move"}
+	events := []string{"promote", "move a replica with 1", "move a replica with 2", "cancel", "survive", "reuse the name", "refuse the removed", "refuse the copy", "refuse the move"}
 	seeds := cmp.Or(*simSeeds, testsize.Pick[uint64](300, 30))
 	for seed := *simFirst; seed < *simFirst+seeds; seed++ {
 		w := newWorld(seed, flaws{})
@@ -43,7 +43,7 @@ func TestSimulatedHosts(t *testing.T) {
 	}
 }
 
-// TestSimulationFindsEarlierFaults puts each rule of release 0.5.0 back.
+// TestSimulationFindsEarlierFaults puts each rule of earlier releases back.
 func TestSimulationFindsEarlierFaults(t *testing.T) {
 	f := func(old flaws, want string) {
 		t.Helper()
@@ -56,6 +56,8 @@ func TestSimulationFindsEarlierFaults(t *testing.T) {
 		t.Errorf("no seed finds %q with %+v", want, old)
 	}
 	f(flaws{fixedRoles: true}, "hosts have only")
+	f(flaws{twoPlanners: true}, "is needed")
+	f(flaws{twoPlanners: true}, "gets a role as leaving")
 	f(flaws{removedByName: true}, "does not learn of its removal")
 	f(flaws{sessionDecides: true}, "takes the session")
 	f(flaws{freeMoves: true}, "takes the address")
@@ -63,6 +65,9 @@ func TestSimulationFindsEarlierFaults(t *testing.T) {
 
 func (w *world) run() error {
 	w.found()
+	for i := range w.rand.IntN(6) {
+		w.join(fmt.Sprint("gw-", 5-i), false)
+	}
 	for range 25 {
 		w.disturb()
 		w.steps([]int{0, 1, 2, 6, 15}[w.rand.IntN(5)])
@@ -75,15 +80,19 @@ func (w *world) run() error {
 			w.boot(m)
 		}
 	}
-	w.steps(50)
-	return errors.Join(w.fault, w.checkRoles(""))
+	for range 20 {
+		if w.steps(10); len(roles.Next(w.fleet()).Pending) == 0 && w.checkSettled() == nil {
+			break
+		}
+	}
+	return errors.Join(w.fault, w.checkSettled())
 }
 
 func (w *world) disturb() {
 	m := w.machines[w.rand.IntN(len(w.machines))]
-	switch event := w.rand.IntN(12); {
+	switch event := w.rand.IntN(13); {
 	case event < 3:
-		w.join(fmt.Sprint("gw-", w.rand.IntN(6)))
+		w.join(fmt.Sprint("gw-", w.rand.IntN(8)), w.rand.IntN(5) == 0)
 	case event < 6:
 		w.remove(m.name)
 	case event == 6:
@@ -96,79 +105,45 @@ func (w *world) disturb() {
 		clone.original, clone.moves = m, w.rand.IntN(2) == 0
 		w.machines = append(w.machines, &clone)
 		w.boot(&clone)
+	case event == 12:
+		w.cancel(m)
 	case event > 9:
 		w.elect()
 	}
 }
 
-// remove does what pushctl nodes remove does.
+// remove does what pushctl nodes remove does, and never waits.
 func (w *world) remove(name string) {
-	host, joined := w.state.Trust().Hosts[name]
-	if !joined || !w.removable(name) {
-		return
+	t, f := w.state.Trust(), w.fleet()
+	_, no := roles.StoreRemoval(f, name)
+	switch shown := t.ShownStates(w.record)[name]; {
+	case shown == "" || !w.hasMajority("") || roles.CheckMajority(f.Raft, name) != nil:
+	case shown == keeperapi.HostMember && f.Connected(name) && (no == nil || f.Leaving != nil):
+		w.note("begin the removal of %s", name)
+		roster := t.Roster
+		roster.Leaving = append(slices.Clone(roster.Leaving), state.Departure{Hash: t.Hosts[name].Hash, Remove: true})
+		w.apply(state.OpDocument, state.RosterDocument(roster, ""))
+	case no == nil && (shown != keeperapi.HostLeaving || !f.Connected(name)):
+		w.removeNow(name)
 	}
-	hosts := w.hosts()
-	wellSpared := len(roles.Spares(hosts)) > 0 && w.checkRoles("") == nil && !slices.ContainsFunc(hosts, func(h roles.Host) bool { return !h.Running })
-	if w.session(name) != nil {
-		for tries := 0; w.handOver(name); tries++ {
-			if w.steps(1); tries == 50 {
-				w.note("give up the removal of %s", name)
-				return
-			}
-		}
+}
+
+func (w *world) cancel(m *machine) {
+	t := w.state.Trust()
+	if d, leaving := t.Departure(m.name); leaving && w.hasMajority("") {
+		w.note("cancel the removal of %s", m.name)
+		roster := t.Roster
+		roster.Leaving = slices.DeleteFunc(slices.Clone(roster.Leaving), func(other state.Departure) bool { return other == d })
+		w.apply(state.OpDocument, state.RosterDocument(roster, ""))
 	}
-	if err := w.checkRoles(name); wellSpared && len(hosts) > keeperapi.FleetKeepers && err != nil {
-		w.fail("%s leaves before a spare has taken over: %v", name, err)
-	}
-	if !w.removable(name) {
-		return
-	}
+}
+
+func (w *world) removeNow(name string) {
 	w.note("remove %s", name)
+	hash := w.state.Trust().Hosts[name].Hash
 	w.apply(state.OpRemove, state.Removal{Node: name})
 	delete(w.registered, name)
 	for _, m := range w.machines {
-		m.connected = m.connected && m.hash != host.Hash
+		m.connected = m.connected && m.hash != hash
 	}
-}
-
-func (w *world) removable(name string) bool {
-	_, no := storeplan.Removal(w.record, w.fleet(), name)
-	return no == nil && w.hasMajority("") && w.hasMajority(name)
-}
-
-// handOver takes one step, and reports whether more are pending.
-func (w *world) handOver(name string) bool {
-	pending := roles.Pending(w.hosts(), name)
-	if w.promote(name); len(pending) > 0 {
-		return true
-	}
-	next, pending := storeplan.HandOver(w.record, w.fleet(), name)
-	if next != w.record {
-		w.note("hand over the replica of %s", name)
-	}
-	w.record = next
-	return len(pending) > 0
-}
-
-// checkRoles requires that the hosts other than the leaving one have as many keepers and full replicas as they can.
-func (w *world) checkRoles(leaving string) error {
-	hosts, keepers, replicas, store := 0, 0, 0, w.record.Of("")
-	for _, h := range w.hosts() {
-		if h.Name == leaving {
-			continue
-		}
-		if hosts++; h.Voter {
-			keepers++
-		}
-		if r, holds := store.On(h.Name); holds && r.Filling == 0 && r.From == "" && store.Source == "" {
-			replicas++
-		}
-	}
-	switch {
-	case keepers < min(hosts, 3) || replicas < 1 || hosts >= 3 && replicas < 3:
-		return fmt.Errorf("%d hosts have only %d keepers and %d replicas: %+v", hosts, keepers, replicas, store)
-	case store.Generation != 1:
-		return fmt.Errorf("the store was replaced: %+v", store)
-	}
-	return nil
 }

@@ -9,20 +9,22 @@ import (
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/storeplan"
 	"github.com/pushfleet/pushfleet/keeper/roles"
 	"github.com/pushfleet/pushfleet/keeper/state"
 )
 
-// flaws selects rules of release 0.5.0.
+// flaws selects rules of releases 0.5.0 and 0.6.0.
 type flaws struct {
 	fixedRoles     bool // a host that joins without a keeper offers nothing
 	removedByName  bool // a removal is forgotten when the name is reused
 	sessionDecides bool // any process gets a name that has no session
+	twoPlanners    bool // the store takes any host, and a host without a keeper is called a spare
 	freeMoves      bool // any process can change its host's address
 }
 
-// world runs the keepers' real state and both reconcilers, with a model of the machines. A step takes a second.
+// world runs the keepers' real state and their real decisions, with a model of the machines. A step takes a second.
 type world struct {
 	flaws
 	rand  *rand.Rand
@@ -37,6 +39,9 @@ type world struct {
 	registered map[string]lease
 	ledAt      int
 	hadLeader  bool
+
+	stats    pushdapi.Stats // reused, because it is large
+	survived bool
 }
 
 // lease is the registration of a node.
@@ -94,7 +99,7 @@ func (w *world) found() {
 	w.steps(15)
 }
 
-func (w *world) join(name string) {
+func (w *world) join(name string, gateway bool) {
 	if _, taken := w.state.Trust().Hosts[name]; taken || !w.hasMajority("") {
 		return
 	}
@@ -105,9 +110,15 @@ func (w *world) join(name string) {
 		w.note("reuse the name %s", name)
 	}
 	invitation, a := keeperapi.HashToken(w.newID()), w.applicant(name)
-	w.apply(state.OpInvite, keeperapi.Invitation{Hash: invitation, Expires: 2})
-	w.apply(state.OpEnroll, state.Enrollment{Applicant: a, Invitation: invitation})
-	w.add(a)
+	if gateway { // its node offers a directory all the same
+		w.apply(state.OpAdmit, state.Admission{Applicant: a, Invitation: "template"})
+	} else {
+		w.apply(state.OpInvite, keeperapi.Invitation{Hash: invitation, Expires: 2})
+		w.apply(state.OpEnroll, state.Enrollment{Applicant: a, Invitation: invitation})
+	}
+	if m := w.add(a); w.rand.IntN(4) == 0 { // it starts its programs later
+		w.stop(m)
+	}
 }
 
 func (w *world) add(a keeperapi.Applicant) *machine {
@@ -168,43 +179,76 @@ func (w *world) hasMajority(without string) bool {
 	return 2*running > voters
 }
 
-func (w *world) hosts() (hosts []roles.Host) {
+func (w *world) fleet() *roles.Fleet {
 	t := w.state.Trust()
-	for _, name := range slices.Sorted(maps.Keys(t.Hosts)) {
-		h := t.Hosts[name]
-		m := w.of(h)
-		_, replica := w.record.Of("").On(name)
-		hosts = append(hosts, roles.Host{Name: name, Keeper: h.Keeper, Voter: m.voter, Running: w.session(name) != nil, Replica: replica,
-			Standby: m.up && !m.voter && !w.fixedRoles})
-	}
-	return hosts
-}
-
-func (w *world) fleet() *storeplan.Fleet {
-	t := w.state.Trust()
-	f := &storeplan.Fleet{Removed: map[string]bool{}, Locked: true, Hosts: len(t.Keepers()), NewID: w.newID}
+	f := &roles.Fleet{Record: w.record, Leaving: t.Leaving(), Keepers: map[string]bool{}, Standby: map[string]bool{}}
+	f.Fleet = storeplan.Fleet{Removed: map[string]bool{}, Locked: true, Hosts: len(t.Keepers()), States: t.States(), NewID: w.newID}
 	for name := range t.Removed {
 		f.Removed[name] = true
 	}
 	for _, name := range slices.Sorted(maps.Keys(t.Hosts)) {
-		m := w.session(name)
-		if m == nil && w.registered[name].until <= w.now {
+		m, session := w.of(t.Hosts[name]), w.session(name)
+		f.Keepers[name] = t.Hosts[name].Keeper
+		f.Standby[name] = m.up && !m.voter && !w.fixedRoles
+		if m.voter {
+			f.Raft = append(f.Raft, keeperapi.Member{ID: name, Voter: true, Known: true, OK: m.up})
+		}
+		if session == nil && w.registered[name].until <= w.now {
 			continue
 		}
-		n := storeplan.Node{Name: name, Silent: m == nil, Reserve: !t.Hosts[name].Keeper}
-		m = cmp.Or(m, w.of(t.Hosts[name]))
-		n.StoreOffer = m.offer
+		m = cmp.Or(session, m)
+		n := storeplan.Node{Name: name, Silent: session == nil, StoreOffer: m.offer}
 		n.Recent = w.now-m.started < 60
 		f.Nodes = append(f.Nodes, n)
 	}
 	return f
 }
 
-func (w *world) promote(leaving string) {
-	if name := roles.Promote(w.hosts(), leaving); name != "" {
-		w.note("promote %s", name)
-		w.apply(state.OpPromote, state.Promotion{Hash: w.state.Trust().Hosts[name].Hash})
+// lead takes the leader's steps for the stores and for the hosts, which run independently of each other.
+func (w *world) lead() {
+	t, f := w.state.Trust(), w.fleet()
+	nodes := f.Fleet
+	if w.twoPlanners {
+		nodes.States = nil
 	}
+	if w.rand.IntN(4) > 0 {
+		f.Record = storeplan.Reconcile(w.record, &nodes)
+		w.setRecord(f.Record)
+	}
+	switch step := roles.Next(f); {
+	case step.Promote != "":
+		w.note("promote %s", step.Promote)
+		w.checkNewRole(step.Promote)
+		w.apply(state.OpPromote, state.Promotion{Hash: t.Hosts[step.Promote].Hash})
+	case step.Members != nil:
+		roster := state.Roster{Leaving: t.Roster.Leaving}
+		for _, name := range step.Members {
+			roster.Members = append(roster.Members, t.Hosts[name].Hash)
+		}
+		w.apply(state.OpDocument, state.RosterDocument(roster, ""))
+	case step.Record != nil:
+		w.note("move a replica with %d hosts leaving", len(f.Leaving))
+		w.setRecord(step.Record)
+	case step.Remove != "":
+		w.checkDeparture(f, step.Remove)
+		w.removeNow(step.Remove)
+	}
+}
+
+func (w *world) setRecord(next *keeperapi.Stores) {
+	filling := 0
+	for _, r := range next.Of("").Replicas {
+		if old, _ := w.record.Of("").On(r.Node); old.Dir != r.Dir {
+			w.checkNewRole(r.Node)
+		}
+		if r.Filling > 0 && next.Of("").Source == "" {
+			filling++
+		}
+	}
+	if next != w.record && filling > 1 && w.record.Of("").Source == "" && !slices.Equal(next.Of("").Names(), w.record.Of("").Names()) {
+		w.fail("two replicas move at once")
+	}
+	w.record = next
 }
 
 // steps lets the leader and the machines act in some order. A machine misses at most two steps in a row.
@@ -225,8 +269,8 @@ func (w *world) steps(n int) {
 				w.talk(m)
 			}
 		}
-		w.promote("")
-		w.record = storeplan.Reconcile(w.record, w.fleet())
+		w.lead()
+		w.checkSpares()
 	}
 }
 

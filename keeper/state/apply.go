@@ -132,9 +132,13 @@ func (s *State) close(t *turn) {
 	}
 	s.ring.add(t.events, s.limits.Events)
 	if t.what != "" {
-		s.audit = keepLast(append(s.audit, keeperapi.Audit{Revision: t.revision, At: t.At,
-			Who: t.Who, What: t.what, Why: t.Why, From: t.From}), s.limits.Audit)
+		s.addAudit(t, t.what)
 	}
+}
+
+func (s *State) addAudit(t *turn, what string) {
+	entry := keeperapi.Audit{Revision: s.revision, At: t.At, Who: t.Who, What: what, Why: t.Why, From: t.From}
+	s.audit = keepLast(append(s.audit, entry), s.limits.Audit)
 }
 
 func (s *State) refusal(e *keeperapi.Error) []byte {

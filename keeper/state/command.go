@@ -14,11 +14,11 @@ import (
 // reads. Each command carries the lowest that understands all of it, see Needs,
 // and a leader writes none that one of the members cannot read: so releases mix
 // during an upgrade, and can be taken back until something new is used.
-const Version = 7
+const Version = 8
 
 // FirstRelease returns the first release that reads a version, from 1 to Version.
 func FirstRelease(version int) string {
-	return [Version]string{"0.1.0", "0.2.0", "0.2.0", "0.2.0", "0.3.0", "0.4.0", "0.6.0"}[version-1]
+	return [Version]string{"0.1.0", "0.2.0", "0.2.0", "0.2.0", "0.3.0", "0.4.0", "0.6.0", "0.7.0"}[version-1]
 }
 
 // versionLists is the one from which on knobs take lists.
@@ -64,6 +64,9 @@ const (
 	OpReaddress Op = "readdress" // since version 6
 
 	OpPromote Op = "promote" // since version 7
+
+	OpAdmit  Op = "admit"  // since version 8
+	OpRetire Op = "retire" // since version 8
 )
 
 // judge checks a command and returns how to carry it out.
@@ -97,6 +100,8 @@ var judges = map[Op]judge{
 	OpRevoke:         with((*State).judgeRevocation),
 	OpReaddress:      with((*State).judgeReaddress),
 	OpPromote:        with((*State).judgePromotion),
+	OpAdmit:          with((*State).judgeAdmission),
+	OpRetire:         with((*State).judgeRetirement),
 }
 
 // with reads the body first.
@@ -144,6 +149,8 @@ func (c *Command) Needs() int {
 		if b.Stopped {
 			return 5
 		}
+	case Admission, Retirement:
+		return VersionGateways
 	case Promotion:
 		return 7
 	case Revocation, Readdress:

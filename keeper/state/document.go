@@ -43,9 +43,10 @@ func (s *State) judgeDocument(c *command, b *keeperapi.Document) (commit, *keepe
 		return nil, refuse(keeperapi.CodeTooMany, "the keepers hold at most %d documents with %d bytes in total: unset some items, or wait 10 minutes until unused uploads are dropped",
 			keeperapi.DocumentsMax, keeperapi.DocumentsBytesMax)
 	}
-	return func(*turn) keeperapi.Result {
+	return func(t *turn) keeperapi.Result {
 		s.documents = kept
 		s.takeStores(b)
+		s.takeRoster(t, b)
 		return keeperapi.Result{}
 	}, nil
 }
@@ -160,7 +161,7 @@ func (s *State) Documents() (all []keeperapi.Document) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	for _, id := range slices.Sorted(maps.Keys(s.documents)) {
-		if d := s.documents[id].Document; d.Item != keeperapi.StoresItem {
+		if d := s.documents[id].Document; d.Item != keeperapi.StoresItem && d.Item != rosterItem {
 			all = append(all, d)
 		}
 	}

@@ -236,7 +236,8 @@ func (s *State) judgeRemoval(_ *command, b *Removal) (commit, *keeperapi.Error) 
 func (t *Trust) remove(name string, at keeperapi.Time) {
 	h := t.Hosts[name]
 	delete(t.Hosts, name)
-	t.Removed[name] = Removed{At: at, Hash: cmp.Or(h.Hash, t.Removed[name].Hash)}
+	retired := t.forgetRetired(func(r Retired) bool { return r.Name == name })
+	t.Removed[name] = Removed{At: at, Hash: cmp.Or(h.Hash, retired, t.Removed[name].Hash)}
 	if len(t.Removed) > removedMax {
 		t.release(slices.MinFunc(slices.Sorted(maps.Keys(t.Removed)), func(a, b string) int { return cmp.Compare(t.Removed[a].At, t.Removed[b].At) }))
 	}

@@ -9,7 +9,7 @@ type Promotion struct {
 
 func (s *State) judgePromotion(_ *command, b *Promotion) (commit, *keeperapi.Error) {
 	h, known := s.currentTrust().HostByHash(b.Hash)
-	if !known || h.Shadow || h.Keeper {
+	if !known || h.Shadow || h.Keeper || h.Gateway != "" {
 		return nil, refuse(keeperapi.CodeUnknownNode, "cannot give the host a keeper, because it is not a spare host of this fleet: see pushctl trust")
 	}
 	return func(t *turn) keeperapi.Result {

@@ -13,10 +13,14 @@ import (
 
 // RecordStores returns the command that replaces the record of the stores.
 func RecordStores(record *keeperapi.Stores) Command {
+	return Command{Op: OpDocument, Body: recordDocument(keeperapi.StoresItem, record)}
+}
+
+func recordDocument(item string, record any) keeperapi.Document {
 	content, _ := json.Marshal(record) // only numbers and strings
 	sum := sha256.Sum256(content)
 	id := keeperapi.DocumentPrefix + hex.EncodeToString(sum[:16])
-	return Command{Op: OpDocument, Body: keeperapi.Document{ID: id, Item: keeperapi.StoresItem, Content: content}}
+	return keeperapi.Document{ID: id, Item: item, Content: content}
 }
 
 // takeStores keeps the record that a document carries, if it carries one.

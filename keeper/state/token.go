@@ -44,6 +44,13 @@ func (s *State) HasToken(name string) bool {
 	return s.tokens[name] != nil
 }
 
+// TokenHash returns the hash of the token with a name, or "".
+func (s *State) TokenHash(name string) string {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return cmp.Or(s.tokens[name], &keeperapi.Token{}).Hash
+}
+
 func (s *State) judgeNewToken(c *command, b *keeperapi.TokenSet) *keeperapi.Error {
 	if !named(b.Name, 128) {
 		return refuse(keeperapi.CodeMalformed, "%q is not a valid token name: use 1 to 128 letters, digits and _.:/@-", shortened(b.Name))

@@ -28,6 +28,9 @@ type Trust struct {
 	Departed []string `json:"departed,omitempty"`
 
 	Former []keeperapi.FormerHost `json:"former,omitempty"`
+
+	Roster  Roster    `json:"roster,omitzero"`
+	Retired []Retired `json:"retired_gateways,omitempty"` // the oldest first
 }
 
 // Ring is a key, and during a rotation its successor or its predecessors.
@@ -55,6 +58,8 @@ type Host struct {
 	Keeper bool           `json:"keeper,omitempty"`
 	Shadow bool           `json:"shadow,omitempty"`
 	Joined keeperapi.Time `json:"joined_ms"`
+	// Gateway is the ID of a gateway's join token, and empty for other hosts.
+	Gateway string `json:"gateway,omitempty"`
 	// The revisions that its programs have installed.
 	NodeHas   uint64 `json:"node_has,omitempty"`
 	KeeperHas uint64 `json:"keeper_has,omitempty"`

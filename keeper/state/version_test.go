@@ -57,6 +57,8 @@ var bodies = map[Op]any{
 	OpRevoke:    Revocation{},
 	OpReaddress: Readdress{},
 	OpPromote:   Promotion{},
+	OpAdmit:     Admission{},
+	OpRetire:    Retirement{},
 }
 
 // TestFieldsHaveAVersion: releases from that version on understand a field. One

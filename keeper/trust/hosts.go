@@ -59,11 +59,12 @@ func (s *Service) oldestSettings(t *state.Trust) string {
 	return ""
 }
 
-// withoutNode returns the hosts whose node has never started, or has left although the host has a keeper. Other
-// nodes may be stopped to shrink the fleet.
+// withoutNode returns the members without a node, and the spares whose node has never started. Other nodes may be
+// stopped to shrink the fleet.
 func (s *Service) withoutNode() (names []string) {
-	for name, h := range s.cfg.State.Trust().Hosts {
-		if h.Shadow || !h.Keeper && h.NodeHas != 0 {
+	hosts := s.cfg.State.Trust().Hosts
+	for name, state := range s.cfg.State.HostStates() {
+		if state == keeperapi.HostGateway || state == keeperapi.HostSpare && hosts[name].NodeHas != 0 {
 			continue
 		}
 		if _, registered := s.cfg.State.Node(name); !registered {

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/keeper/roles"
 	"github.com/pushfleet/pushfleet/keeper/state"
 )
 
@@ -21,6 +22,7 @@ func (s *Service) Remove(ctx context.Context, by Caller, body state.Removal, dry
 	if others := slices.DeleteFunc(s.cfg.Sessions.Using(token), func(id string) bool { return id == name }); len(others) > 0 {
 		return nil, refuse(keeperapi.CodeExists, "the node %s also uses the token %s: give the other nodes a new token first", others[0], token)
 	}
+	gatewayTokens := s.cfg.State.GatewayTokens(s.cfg.Now())
 	member := slices.ContainsFunc(members, func(m keeperapi.Member) bool { return m.ID == name })
 	if err := s.CheckMajority(name); err != nil {
 		return nil, err
@@ -38,7 +40,14 @@ func (s *Service) Remove(ctx context.Context, by Caller, body state.Removal, dry
 	}
 	out := &keeperapi.Removal{Node: name, Keeper: host.Keeper}
 	warn := func(format string, args ...any) { out.Warnings = append(out.Warnings, fmt.Sprintf(format, args...)) }
-	if !joined && t.Removed[name].Hash == "" && token == "" {
+	for _, g := range gatewayTokens {
+		if by := g.Creator.Token; by != "" && (by == token || by == keeperapi.HostAdmin(name)) {
+			warn("the join token %s ends with the token %s, which created it: put the output of pushctl invite --gateway into your launch template", g.ID, by)
+		} else if g.ID == host.Gateway {
+			warn("%s can join again with its join token: if others can read that, run pushctl invite revoke %s", name, g.ID)
+		}
+	}
+	if !joined && !t.IsRetired(name) && t.Removed[name].Hash == "" && token == "" {
 		warn("if %s had an API token, that token can still access the keepers and get the new secret: revoke it with pushctl nodes remove %s --token NAME", name, name)
 	}
 	if !joined && member {
@@ -67,29 +76,8 @@ func (s *Service) Remove(ctx context.Context, by Caller, body state.Removal, dry
 
 // CheckMajority returns the refusal with which Remove would protect the keepers' majority, or nil.
 func (s *Service) CheckMajority(name string) error {
-	members := s.cfg.Member.Status().Members
-	if !s.cfg.State.Trust().Hosts[name].Keeper || !slices.ContainsFunc(members, func(m keeperapi.Member) bool { return m.ID == name }) {
-		return nil
-	}
-	return keepsMajority(members, name)
-}
-
-// keepsMajority refuses a removal after which the keepers could not commit.
-func keepsMajority(members []keeperapi.Member, gone string) error {
-	voters, running := 0, 0
-	for _, m := range members {
-		if !m.Voter || m.ID == gone {
-			continue
-		}
-		if !m.Known && !m.Leader {
-			return refuse(keeperapi.CodeBusy, "the leader has not checked the health of the keeper %s yet; try again", m.ID)
-		}
-		if voters++; m.OK || m.Leader {
-			running++
-		}
-	}
-	if 2*running <= voters {
-		return refuse(keeperapi.CodeRange, "without %s, %d of %d keepers would be running, which is not a majority: start or remove the others first, or join another host", gone, running, voters)
+	if no := roles.CheckMajority(s.cfg.Member.Status().Members, name); no != nil && s.cfg.State.Trust().Hosts[name].Keeper {
+		return no
 	}
 	return nil
 }

@@ -1,125 +1,165 @@
 package trust
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"maps"
 	"os"
 	"slices"
-	"sync"
+	"strings"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/pki"
 	"github.com/pushfleet/pushfleet/keeper/roles"
 	"github.com/pushfleet/pushfleet/keeper/state"
 )
 
-// standbyEvery is how often the keeper of a spare host asks for its role. A large fleet asks at most 50 times a second.
-func standbyEvery(t *state.Trust) time.Duration {
-	return max(time.Second, time.Duration(len(t.Hosts))*20*time.Millisecond)
+// hostsEvery is how often the leader takes a step for the hosts.
+const hostsEvery = 500 * time.Millisecond
+
+// outlook is the leader's latest view of the hosts. It is never changed.
+type outlook struct {
+	fleet *roles.Fleet
+	step  roles.Step
 }
 
-// standbys are the last requests of the spare hosts' keepers, by token hash.
-type standbys struct {
-	mu    sync.Mutex
-	asked map[string]standby
-	// promoting is held from the choice of a host until its promotion is committed.
-	promoting sync.Mutex
-}
-
-type standby struct {
-	until time.Time // it counts as running
-	has   uint64    // the installed revision
-}
-
-func (s *standbys) note(hash string, has uint64, every time.Duration) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.asked == nil || len(s.asked) > 2*keeperapi.PeersMax { // removed hosts have piled up
-		s.asked = map[string]standby{}
+// Fleet gathers the facts for package roles. Only the leader has them.
+func (s *Service) Fleet() *roles.Fleet {
+	f, t := s.cfg.Sessions.Fleet(), s.cfg.State.Trust()
+	f.Raft = s.cfg.Member.Status().Members
+	f.Leaving = t.Leaving()
+	f.Keepers, f.Standby, f.Staying = map[string]bool{}, map[string]bool{}, map[string]bool{}
+	for name, h := range t.Hosts {
+		d, leaving := t.Departure(name)
+		f.Keepers[name] = h.Keeper
+		f.Staying[name] = leaving && !d.Remove
+		_, f.Standby[name] = s.standbys.running(h.Hash)
 	}
-	s.asked[hash] = standby{time.Now().Add(3 * every), has}
+	return f
 }
 
-func (s *standbys) running(hash string) (has uint64, running bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.asked[hash].has, time.Now().Before(s.asked[hash].until)
-}
-
-// renewStandby gives a certificate only to a host with the keeper's role, because it opens the Raft log with the CA's key.
-func (s *Service) renewStandby(t *state.Trust, host state.Host, r *keeperapi.RenewRequest, leads bool) (_ *keeperapi.Bundle, err error) {
-	out := bundle(t)
-	out.Stale, out.AskAfterMS = !leads, standbyEvery(t).Milliseconds()
-	s.standbys.note(host.Hash, r.Have, standbyEvery(t))
-	if host.Keeper && leads {
-		out.BackupPassphrase = s.backupPassphrase()
-		out.Cert, err = pki.Issue(t.CA.Current, host.Applicant, keeperapi.PartKeeper, s.cfg.Now().Go())
-	}
-	return &out, err
-}
-
-// hosts gathers the facts for package roles.
-func (s *Service) hosts(t *state.Trust, members []keeperapi.Member) []roles.Host {
-	hosts := s.cfg.Sessions.Hosts()
-	for i, h := range hosts {
-		_, hosts[i].Standby = s.standbys.running(t.Hosts[h.Name].Hash)
-		hosts[i].Voter = slices.ContainsFunc(members, func(m keeperapi.Member) bool { return m.ID == h.Name && m.Voter })
-	}
-	return hosts
-}
-
-// Spares counts the hosts that are not shadows, and names those that could take over a keeper.
-func (s *Service) Spares() (hosts int, spares []string) {
-	all := s.hosts(s.cfg.State.Trust(), nil)
-	return len(all), roles.Spares(all)
-}
-
-// Successor returns the spare host that would take over the keeper of a host, or "".
-func (s *Service) Successor(leaving string) string {
-	t := s.cfg.State.Trust()
-	if !t.Hosts[leaving].Keeper {
-		return ""
-	}
-	return roles.Promote(s.hosts(t, nil), leaving)
-}
-
-// HandOverKeeper records the result of roles.Promote, and returns the steps that are pending.
-func (s *Service) HandOverKeeper(ctx context.Context, by Caller, leaving string) ([]string, error) {
-	s.standbys.promoting.Lock()
-	defer s.standbys.promoting.Unlock()
-	if _, err := os.Stat(s.cfg.Identity.Path(identity.SurvivorFile)); err == nil { // a recovery needs this keeper to stay alone
-		return nil, nil
-	}
-	t := s.cfg.State.Trust()
-	hosts := s.hosts(t, s.cfg.Member.Status().Members)
-	if next := roles.Promote(hosts, leaving); next != "" {
-		if leaving != "" {
-			by.Why = "to remove " + leaving // the removal itself records the operator's reason
-		}
-		if err := s.commit(ctx, by, state.OpPromote, state.Promotion{Hash: t.Hosts[next].Hash}); err != nil {
-			return nil, err
-		}
-	}
-	return roles.Pending(hosts, leaving), nil
-}
-
-// KeepKeepers promotes spare hosts while the fleet has too few keepers, until ctx ends. The leader calls it.
-func (s *Service) KeepKeepers(ctx context.Context) {
-	for failed := ""; ; {
+// KeepHosts moves roles, carries out recorded removals and retires gateways, until ctx ends. The leader calls it.
+func (s *Service) KeepHosts(ctx context.Context) {
+	defer s.outlook.Store(nil)
+	absent := roles.Absences{}
+	failed := ""
+	for wait := 2 * standbyEvery(s.cfg.State.Trust()); ; wait = hostsEvery { // the spares must first find this leader
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(time.Second):
+		case <-time.After(wait):
 		}
-		t := s.cfg.State.Trust()
-		if keepers := len(t.Keepers()); keepers >= min(keeperapi.FleetKeepers, len(t.Hosts)) {
-			continue
-		}
-		_, err := s.HandOverKeeper(ctx, Caller{Why: "the fleet has too few keepers"}, "")
+		err := s.stepHosts(ctx, absent)
 		if err != nil && ctx.Err() == nil && err.Error() != failed {
 			failed = err.Error()
-			s.cfg.Log.Warn("cannot give a spare host a keeper; retrying", "err", err)
+			s.cfg.Log.Warn("cannot change the roles of the hosts; retrying", "err", err)
 		}
+	}
+}
+
+// LockHosts makes a check of the hosts and the change that follows from it atomic.
+func (s *Service) LockHosts() (unlock func()) {
+	s.changing.Lock()
+	return s.changing.Unlock
+}
+
+func (s *Service) stepHosts(ctx context.Context, absent roles.Absences) error {
+	if len(s.cfg.State.Trust().Hosts) == 0 {
+		return nil
+	}
+	if _, err := os.Stat(s.cfg.Identity.Path(identity.SurvivorFile)); err == nil { // a recovery needs this keeper to stay alone
+		return nil
+	}
+	defer s.LockHosts()()
+	f, before := s.Fleet(), s.outlook.Load()
+	step, tooOld := s.next(ctx, f)
+	var err error
+	// A removal waits for one round, so that a command that is watching can make it, and gets the response.
+	if step.Remove == "" || before != nil && before.step.Remove == step.Remove {
+		err = s.take(ctx, step)
+	}
+	if err != nil && step.Remove != "" && !isTransient(err) {
+		step.Blocked = map[string]string{step.Remove: err.Error()}
+	}
+	s.outlook.Store(&outlook{f, step})
+	return errors.Join(tooOld, err, s.retireGateways(ctx, f, absent))
+}
+
+// next is roles.Next. If a keeper's release is too old for a promotion, it returns that refusal and the step after it.
+func (s *Service) next(ctx context.Context, f *roles.Fleet) (step roles.Step, tooOld error) {
+	step = roles.Next(f)
+	if step.Promote == "" {
+		return step, nil
+	}
+	err := s.cfg.Member.Supports(ctx, (&state.Command{Body: state.Promotion{}}).Needs())
+	if !hasCode(err, keeperapi.CodeVersion) {
+		return step, nil
+	}
+	without := *f
+	without.Standby = nil
+	return roles.Next(&without), err
+}
+
+func hasCode(err error, codes ...keeperapi.Code) bool {
+	no, refused := errors.AsType[*keeperapi.Error](err)
+	return refused && slices.Contains(codes, no.Code)
+}
+
+func isTransient(err error) bool {
+	return hasCode(err, keeperapi.CodeNoLeader, keeperapi.CodeNotLeader, keeperapi.CodeBusy, keeperapi.CodeUnknownState)
+}
+
+func (s *Service) take(ctx context.Context, step roles.Step) error {
+	t := s.cfg.State.Trust()
+	switch {
+	case step.Promote != "":
+		by := Caller{Why: "the fleet has too few keepers"}
+		if leaving := t.Leaving(); len(leaving) > 0 {
+			by.Why = "to remove " + strings.Join(leaving[:min(len(leaving), keeperapi.FleetKeepers)], ", ")
+		}
+		return s.commit(ctx, by, state.OpPromote, state.Promotion{Hash: t.Hosts[step.Promote].Hash})
+	case step.Members != nil:
+		roster := t.Roster
+		roster.Members = nil
+		for _, name := range step.Members {
+			roster.Members = append(roster.Members, t.Hosts[name].Hash)
+		}
+		return s.record(ctx, Caller{}, roster, "")
+	case step.Record != nil:
+		return s.cfg.Sessions.MoveReplica(ctx, step.Record, "", "")
+	case step.Remove != "":
+		return s.finishRemoval(ctx, step.Remove)
+	}
+	return nil
+}
+
+// record commits a roster. The caller holds LockHosts.
+func (s *Service) record(ctx context.Context, by Caller, roster state.Roster, audit string) error {
+	defer s.cfg.Sessions.TrustChanged()
+	return s.commit(ctx, by, state.OpDocument, state.RosterDocument(roster, audit))
+}
+
+// DescribeHosts adds the hosts to this keeper's status.
+func (s *Service) DescribeHosts(out *keeperapi.Status) {
+	states, o := s.cfg.State.HostStates(), s.outlook.Load()
+	out.Hosts = len(states)
+	for _, name := range slices.Sorted(maps.Keys(states)) {
+		h := keeperapi.HostStatus{Name: name, State: states[name]}
+		switch {
+		case o == nil:
+		case h.State == keeperapi.HostSpare && o.fleet.Standby[name] && o.fleet.Connected(name):
+			out.Spares = append(out.Spares, name)
+		case h.State == keeperapi.HostMember:
+			h.Successor = cmp.Or(roles.Successors(o.fleet, name))
+		case h.State == keeperapi.HostLeaving:
+			h.Pending = cmp.Or(o.step.Pending...)
+			h.Blocked = o.step.Blocked[name]
+		}
+		out.HostStates = append(out.HostStates, h)
+	}
+	for _, token := range s.cfg.State.GatewayTokens(s.cfg.Now()) {
+		out.GatewayTokenExpires = max(out.GatewayTokenExpires, token.Expires)
 	}
 }

@@ -28,6 +28,8 @@ import (
 	"os"
 	"regexp"
 	"slices"
+	"sync"
+	"sync/atomic"
 
 	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/identity"
@@ -44,6 +46,8 @@ type Member interface {
 	Status() keeperapi.Status
 	Propose(context.Context, state.Command) (keeperapi.Result, error)
 	Remove(ctx context.Context, id string) error
+	// Supports returns a refusal unless all keepers read the commands of a version.
+	Supports(ctx context.Context, version int) error
 }
 
 // Config is what a Service needs; it does not change.
@@ -67,6 +71,8 @@ type Service struct {
 	cfg      Config
 	second   secondFleet
 	standbys standbys
+	changing sync.Mutex              // see LockHosts
+	outlook  atomic.Pointer[outlook] // nil unless this keeper has led for a moment
 }
 
 // New returns a service; the leader calls Run.
@@ -110,6 +116,15 @@ var hostName = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,62}$`)
 // Enroll redeems a join token.
 func (s *Service) Enroll(ctx context.Context, from string, r *keeperapi.EnrollRequest) (*keeperapi.Enrolled, error) {
 	hash := keeperapi.HashToken(r.Secret)
+	for _, token := range s.cfg.State.Trust().Roster.GatewayTokens {
+		if token.Hash != hash {
+			continue
+		}
+		if err := s.enrollGateway(ctx, from, r.Applicant, token); err != nil {
+			return nil, err
+		}
+		return s.enrolled(r.Hash)
+	}
 	invitation, known := s.cfg.State.Trust().Invitations[hash]
 	if known && invitation.Role == "" {
 		if err := checkApplicant(&r.Applicant); err != nil {
@@ -120,20 +135,33 @@ func (s *Service) Enroll(ctx context.Context, from string, r *keeperapi.EnrollRe
 		return nil, refuse(keeperapi.CodeBusy, "the keepers are still recording the removal of %s; try again", r.Name)
 	}
 	usable := func(t keeperapi.JoinToken) bool { return t.ID == invitation.ID() && t.Role == "" && !t.Shadow }
-	if r.Adopt && known && slices.ContainsFunc(s.cfg.State.Trust().JoinTokens(s.cfg.Now()), usable) {
-		if err := s.releaseName(ctx, r.Name); err != nil {
+	if known && slices.ContainsFunc(s.cfg.State.Trust().JoinTokens(s.cfg.Now()), usable) {
+		err := s.freeAddress(ctx, from, r.Applicant)
+		if err == nil && r.Adopt {
+			err = s.releaseName(ctx, r.Name)
+		}
+		if err != nil {
 			return nil, err
 		}
 	}
 	if err := s.commit(ctx, Caller{Who: r.Name, From: from}, state.OpEnroll, state.Enrollment{Applicant: r.Applicant, Invitation: hash}); err != nil {
 		return nil, err
 	}
+	if invitation.Role != "" {
+		return s.enrolled("")
+	}
+	return s.enrolled(r.Hash)
+}
+
+// enrolled returns the response for the host with a token hash, or for an operator.
+func (s *Service) enrolled(hash string) (*keeperapi.Enrolled, error) {
 	t := s.cfg.State.Trust()
 	out := &keeperapi.Enrolled{Settings: *t.Settings, Node: bundle(t), Retired: t.CA.Current.Retired}
-	host, isHost := t.HostByHash(r.Hash)
-	if !isHost || invitation.Role != "" {
+	host, isHost := t.HostByHash(hash)
+	if !isHost {
 		return out, nil
 	}
+	out.Gateway = host.Gateway != ""
 	if host.Shadow {
 		out.Shadow = true
 		out.Settings = keeperapi.FleetSettings{Name: t.Settings.Name} // without the keys of real clients' tokens
@@ -178,8 +206,11 @@ func bundle(t *state.Trust) keeperapi.Bundle {
 // Renew returns a host's bundle, with a certificate for the public key that the host enrolled with.
 // A keeper that does not lead responds from its own state: otherwise keepers whose certificates have
 // expired could never elect a leader.
-func (s *Service) Renew(ctx context.Context, r *keeperapi.RenewRequest, leads bool) (*keeperapi.Bundle, error) {
+func (s *Service) Renew(ctx context.Context, from string, r *keeperapi.RenewRequest, leads bool) (*keeperapi.Bundle, error) {
 	if leads {
+		if err := s.readmit(ctx, from, keeperapi.HashToken(r.Token)); err != nil {
+			return nil, err
+		}
 		if err := s.readdress(ctx, r); err != nil {
 			return nil, err
 		}
@@ -195,7 +226,7 @@ func (s *Service) Renew(ctx context.Context, r *keeperapi.RenewRequest, leads bo
 		return nil, refuse(keeperapi.CodeNoLeader, "the host's registration has not reached this keeper yet; try again")
 	case !known:
 		return nil, refuse(keeperapi.CodeToken, "the token does not belong to a host of this fleet: join the host with pushctl join")
-	case r.Part == keeperapi.PartStandby && !host.Shadow:
+	case r.Part == keeperapi.PartStandby && !host.Shadow && host.Gateway == "":
 		return s.renewStandby(t, host, r, leads)
 	case r.Part == keeperapi.PartKeeper && host.Keeper:
 		has = host.KeeperHas
@@ -233,11 +264,12 @@ func (s *Service) Status() (*keeperapi.Trust, error) {
 	}
 	out.Name, out.Roots, out.Keepers = t.Settings.Name, t.Roots(), t.Keepers()
 	out.Issuers, out.Retired = pki.Issuers(t.CA.Current), t.CA.Current.Retired
-	out.JoinTokens = len(t.JoinTokens(s.cfg.Now()))
+	out.JoinTokens = len(t.JoinTokens(s.cfg.Now())) + len(s.cfg.State.GatewayTokens(s.cfg.Now()))
 	out.Pin, out.CAExpires = pki.Pin(ca[0]), keeperapi.TimeOf(ca[0].NotAfter)
+	states := s.cfg.State.HostStates()
 	for _, name := range slices.Sorted(maps.Keys(t.Hosts)) {
 		h := t.Hosts[name]
-		out.Hosts = append(out.Hosts, keeperapi.HostInfo{Name: name, Address: h.Address, Keeper: h.Keeper, Shadow: h.Shadow, Joined: h.Joined,
+		out.Hosts = append(out.Hosts, keeperapi.HostInfo{Name: name, Address: h.Address, Keeper: h.Keeper, Shadow: h.Shadow, Joined: h.Joined, State: states[name],
 			UpToDate: h.NodeHas == t.Revision && (!h.Keeper || h.KeeperHas == t.Revision)})
 	}
 	return out, nil

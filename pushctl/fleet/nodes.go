@@ -5,10 +5,11 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/urfave/cli/v2"
+
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
-	"github.com/urfave/cli/v2"
 )
 
 // Nodes lists the nodes of the fleet.
@@ -16,7 +17,7 @@ func Nodes(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "nodes", Category: "fleet", Usage: "list the nodes of the fleet and their state",
 		UsageText: "pushctl nodes [NAME]\npushctl nodes forget|remove NAME",
-		Description: `This command lists the nodes that are registered with the keepers, starting with the nodes that need attention. A dead node is shown with the time since its last heartbeat. A node that was stopped stays in the list for a day.
+		Description: `This command lists the nodes that are registered with the keepers, starting with the nodes that need attention. A dead node is shown with the time since its last heartbeat. A node that was stopped stays in the list for a day. In a fleet from "pushctl init", HOST is the state of its host: member, spare, gateway or leaving.
 
   pushctl nodes
   pushctl nodes -o wide
@@ -25,7 +26,7 @@ func Nodes(e *app.Env) *cli.Command {
   pushctl nodes remove gw-9           revoke its access permanently`,
 		Subcommands: []*cli.Command{{
 			Name: "forget", Usage: "remove a dead or stopped node from the list of nodes",
-			UsageText: "pushctl nodes forget NAME", Description: "The node can rejoin later, and its runtime settings (knobs) are kept. If you revoked the node's access with \"pushctl nodes remove\", this command makes its name available again. Forgetting a stopped node can rule out a downgrade of the keepers; see docs/guides/upgrades.md.\n\n  pushctl nodes forget gw-9",
+			UsageText: "pushctl nodes forget NAME", Description: "No spare takes over its roles; for that, use \"pushctl nodes remove\". The node can rejoin later, and its runtime settings (knobs) are kept. If you revoked the node's access with \"pushctl nodes remove\", this command makes its name available again. Forgetting a stopped node can rule out a downgrade of the keepers; see docs/guides/upgrades.md.\n\n  pushctl nodes forget gw-9",
 			BashComplete: app.FirstWord(nodesInReach),
 			Action:       e.OnFleet(1, 1, keeperapi.RoleOperate, nodesForget),
 		}, nodesRemoveCommand(e)},
@@ -44,7 +45,7 @@ func nodesLook(f *app.Fleet, c *cli.Context) error {
 		return err
 	}
 	for _, n := range gone {
-		ns = append(ns, keeperapi.NodeInfo{Node: keeperapi.Node{ID: n.ID, Version: n.Version, Health: keeperapi.HealthStopped, Seen: n.At}})
+		ns = append(ns, keeperapi.NodeInfo{Node: keeperapi.Node{ID: n.ID, Version: n.Version, Health: keeperapi.HealthStopped, Seen: n.At}, HostState: n.HostState})
 	}
 	isAddress := func(node string) bool { return strings.ContainsAny(node, "/:") }
 	named := slices.DeleteFunc(slices.Clone(app.Several(c, "node")), isAddress)

@@ -19,8 +19,8 @@ import (
 func nodesRemoveCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "remove", Usage: "take a host out of the fleet, and revoke its access",
-		UsageText: "pushctl nodes remove NAME [--dry-run] [--token NAME] [--force] [--why TEXT]",
-		Description: `This command removes the host's node, keeper and store replica, revokes its identity, and rotates the keys that it had. A spare host takes over its roles, before the removal if the host is running. The command refuses a removal that would stop the keepers or the store. If the command is interrupted, run it again.
+		UsageText: "pushctl nodes remove NAME [--dry-run] [--token NAME] [--force] [--why TEXT]\npushctl nodes remove NAME --cancel",
+		Description: `This command removes the host's node, keeper and store replica, revokes its identity, and rotates the keys that it had. A spare host takes over its roles, before the removal if the host is running. The command refuses a removal that would stop the keepers or the store. The keepers record the removal of a running host, and finish it even if the command is interrupted. Overlapping removals take turns.
 
 A running host asks its clients to reconnect, and stops. They may get a gap, which "pushctl drain" before the removal avoids.
 
@@ -30,6 +30,7 @@ A node that was not added with "pushctl join" keeps running, and uses an ordinar
   pushctl nodes remove gw-9 --token gw-9`,
 		Flags: append(rotationFlags(), &cli.StringFlag{Name: "token", Usage: "also revoke the API token `NAME`"},
 			&cli.BoolFlag{Name: "force", Usage: "remove the node even if the store stops or loses its messages"},
+			&cli.BoolFlag{Name: "cancel", Usage: "keep a host that is still leaving; roles that have already moved stay where they are"},
 			&cli.BoolFlag{Name: "dry-run", Usage: "check and show the removal, but do not record it"}),
 		BashComplete: app.FirstWord(nodesInReach),
 		Action:       e.OnFleet(1, 1, keeperapi.RoleAdmin, removeNode),
@@ -38,6 +39,9 @@ A node that was not added with "pushctl join" keeps running, and uses an ordinar
 
 func removeNode(f *app.Fleet, c *cli.Context) error {
 	name := c.Args().First()
+	if c.Bool("cancel") {
+		return cancelRemoval(f, c, name)
+	}
 	request := keeperapi.RemoveRequest{Token: c.String("token"), Why: c.String("why"), Force: c.Bool("force"), DryRun: true}
 	plan, err := f.RemoveNode(c.Context, name, request)
 	refusal, refused := errors.AsType[*keeperapi.Error](err)
@@ -55,16 +59,18 @@ func removeNode(f *app.Fleet, c *cli.Context) error {
 		fmt.Fprintln(f.Err, strings.Join(planLines(plan), "\n"))
 	}
 	request.DryRun = false
-	if !older && !request.Force && (plan.Successor != "" || plan.Store != "") && isRunning(c.Context, f, name) {
-		switch err := handOver(c.Context, f, name, request.Why); {
-		case c.Context.Err() != nil:
-			return interruptedRemoval(name)
-		case err != nil && !needsUpgrade(err):
-			return fmt.Errorf("%s was not removed: %w; or add --force", table.Safe(name), err)
+	own := !older && plan.Keeper && usesOnlyKeeper(c.Context, f, name)
+	if !older && !request.Force && (plan.Leaving != nil || (plan.Successor != "" || plan.Store != "") && isRunning(c.Context, f, name)) {
+		h := &handOver{f: f, name: name, why: request.Why, own: own}
+		if err := h.begin(c.Context, request.Token); err != nil {
+			if h.recorded {
+				printRemovalWarnings(f, plan)
+			}
+			return err
 		}
 	}
 	vacancy := plan != nil && plan.Keeper && leavesVacancy(c.Context, f, name)
-	if !older && plan.Keeper && usesOnlyKeeper(c.Context, f, name) {
+	if own {
 		printRemovalWarnings(f, plan)
 		return removeOwnKeeper(c.Context, f, name, request, vacancy)
 	}
@@ -75,7 +81,7 @@ func removeNode(f *app.Fleet, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if !older && len(r.Parts) == 0 && len(plan.Parts) > 0 { // the request was sent again after its response was lost
+	if !older && len(r.Parts) == 0 && len(plan.Parts) > 0 { // the keepers were first, or the request was sent twice
 		r = plan
 	}
 	if !older { // a spare may have taken over since the plan
@@ -104,38 +110,14 @@ func isRunning(ctx context.Context, f *app.Fleet, name string) bool {
 	return err == nil && !slices.Contains(s.Behind, name) && slices.ContainsFunc(s.Nodes, func(n keeperapi.PlacedNode) bool { return n.Node == name })
 }
 
-// needsUpgrade reports whether a keeper's release is too old for a spare to take over. A removal must not wait for that.
-func needsUpgrade(err error) bool {
-	refusal, refused := errors.AsType[*keeperapi.Error](err)
-	return refused && refusal.Code == keeperapi.CodeVersion
-}
-
-// handOverMax limits the wait for the spare hosts, which may have to copy the whole store.
-const handOverMax = 10 * time.Minute
-
-// handOver returns when the spare hosts have taken over the roles of a host. Earlier keepers have no spare hosts.
-func handOver(parent context.Context, f *app.Fleet, name, why string) error {
-	ctx, cancel := context.WithTimeout(parent, handOverMax)
-	defer cancel()
-	progress, last := app.Progress{Options: f.Options}, "no keeper responds"
-	for {
-		r, err := f.HandOver(ctx, name, keeperapi.HandOverRequest{Why: why})
-		refusal, refused := errors.AsType[*keeperapi.Error](err)
-		switch {
-		case err == nil && len(r.Pending) == 0, refused && refusal.Code == keeperapi.CodeNotFound:
-			return nil
-		case err == nil:
-			last = table.Safe(r.Pending[0])
-			progress.Tell(last)
-		case ctx.Err() == nil && !app.IsTransient(err) && !app.IsSilence(err):
-			return err
-		}
-		select {
-		case <-time.After(200 * time.Millisecond):
-		case <-ctx.Done():
-			return cmp.Or(parent.Err(), app.Partial(fmt.Errorf("a spare host has not finished taking over (%s): see pushctl status, and repeat this command", last)))
-		}
+func cancelRemoval(f *app.Fleet, c *cli.Context, name string) error {
+	if c.IsSet("dry-run") || c.IsSet("force") || c.IsSet("token") {
+		return app.Usagef("--cancel cannot be combined with --dry-run, --force or --token: leave them out")
 	}
+	if err := f.CancelRemoval(c.Context, name); err != nil {
+		return err
+	}
+	return did(f, table.Safe(name)+" stays in the fleet; see pushctl status", map[string]any{"cancelled": name})
 }
 
 func printRemovalWarnings(f *app.Fleet, r *keeperapi.Removal) {
@@ -160,10 +142,14 @@ func removeOwnKeeper(parent context.Context, f *app.Fleet, name string, request 
 	case refused && refusal.Code != keeperapi.CodeUnknownState && !app.IsTransient(err):
 		return err
 	case err != nil:
-		return app.Partial(fmt.Errorf("the removal of %s cuts off the keeper that this command uses, so it is not confirmed: repeat the command on another host", table.Safe(name)))
+		return unconfirmedRemoval(name)
 	}
 	fmt.Fprintln(f.Err, "this keeper is cut off now: to watch the rest of the removal, repeat the command on another host")
 	return f.Print(app.One(r, func() []string { return removalLines(r, vacancy) }))
+}
+
+func unconfirmedRemoval(name string) error {
+	return app.Partial(fmt.Errorf("the removal of %s cuts off the keeper that this command uses, so it is not confirmed: repeat the command on another host", table.Safe(name)))
 }
 
 // usesOnlyKeeper reports whether f knows no other keeper than that of a host, as when pushctl uses its socket.
@@ -178,7 +164,7 @@ func usesOnlyKeeper(ctx context.Context, f *app.Fleet, host string) bool {
 func awaitRemoval(f *app.Fleet, c *cli.Context, r *keeperapi.Removal) error {
 	_, err := followRotations(f, c)
 	if err == nil && r.Successor != "" {
-		err = handOver(c.Context, f, r.Node, c.String("why"))
+		err = (&handOver{f: f, name: r.Node, recorded: true}).await(c.Context)
 	}
 	if needsUpgrade(err) {
 		fmt.Fprintln(f.Err, table.Safe("warning: "+r.Successor+" takes over the keeper only after all keepers are upgraded: "+err.Error()))
@@ -197,6 +183,9 @@ func planLines(r *keeperapi.Removal) []string {
 	lines := []string{table.Safe("- " + r.Node + "   " + app.List(r.Parts, "and"))}
 	for _, effect := range r.Effects {
 		lines = append(lines, "  "+table.Safe(effect))
+	}
+	if others := slices.DeleteFunc(slices.Clone(r.Leaving), func(name string) bool { return name == r.Node }); len(others) > 0 {
+		lines = append(lines, "  It takes turns with the removal of "+app.SomeNames(others)+".")
 	}
 	return lines
 }

@@ -97,6 +97,9 @@ func trustLines(f *app.Fleet, t *keeperapi.Trust) []string {
 		if h.Keeper {
 			runs = "node, keeper"
 		}
+		if h.State == keeperapi.HostGateway {
+			runs = "gateway"
+		}
 		if h.Shadow {
 			runs = "shadow"
 		}

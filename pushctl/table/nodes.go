@@ -22,8 +22,17 @@ func Nodes(ns []keeperapi.NodeInfo, now time.Time, wide bool, st Style) []string
 	g := &Grid{Columns: []Column{{Head: "NODE", Flex: true}, {Head: "STATE"}, {Head: "VERSION", Flex: true}, {Head: "KNOBS", Flex: true}, {Head: "CONNS", Right: true},
 		{Head: "PUBLISHED", Right: true}, {Head: "QUEUED", Right: true}, {Head: "DROPS", Right: true}, {Head: "CPU", Right: true},
 		{Head: "LABELS", Wide: true}, {Head: "ADDRESS", Wide: true}, {Head: "SCHEMA", Wide: true}, {Head: "JOINED", Wide: true}}}
+	const hostColumn = 2
+	joined := slices.ContainsFunc(ns, func(n keeperapi.NodeInfo) bool { return n.HostState != "" })
+	if joined {
+		g.Columns = slices.Insert(g.Columns, hostColumn, Column{Head: "HOST"})
+	}
 	for i := range sorted {
-		g.Rows = append(g.Rows, nodeCells(&sorted[i], now))
+		cells := nodeCells(&sorted[i], now)
+		if joined {
+			cells = slices.Insert(cells, hostColumn, Text{S: Safe(or(string(sorted[i].HostState)))})
+		}
+		g.Rows = append(g.Rows, cells)
 	}
 	return append(g.Lines(st.Columns(wide), st), nodesFoot(sorted)...)
 }
@@ -125,9 +134,11 @@ func nodesFoot(ns []keeperapi.NodeInfo) []string {
 	if current < alive {
 		foot = append(foot, "show the differences: pushctl knob drift")
 	}
-	if dead > 0 {
-		foot = append(foot, "give up a dead host, so that a spare takes over: pushctl nodes remove NAME",
-			"only take a dead node off this list: pushctl nodes forget NAME")
+	if i := slices.IndexFunc(ns, func(n keeperapi.NodeInfo) bool { return n.DeadForMS > 0 && n.HostState != keeperapi.HostGateway }); i >= 0 {
+		foot = append(foot, "if "+Safe(ns[i].ID)+" will not return: pushctl nodes remove "+Safe(ns[i].ID))
+		if ns[i].HostState == "" {
+			foot = append(foot, "only take a dead node off this list: pushctl nodes forget NAME")
+		}
 	}
 	return foot
 }
@@ -141,6 +152,9 @@ func Node(n *keeperapi.NodeInfo, now time.Time, st Style) []string {
 	knobs, _ := nodeKnobs(n)
 	lines := side(Safe(n.ID), state+"  pushd "+Cut(Safe(or(n.Version)), 30)+"  knobs "+knobs, st)
 	add := func(word, text string) { lines = append(lines, hang("  "+word, text, 13)...) }
+	if n.HostState != "" {
+		add("host", Safe(string(n.HostState)))
+	}
 	add("address", Safe(or(n.Address)))
 	add("labels", labels(n.Labels))
 	add("joined", ago(n.Joined, now)+", last seen "+ago(n.Seen, now))

@@ -1,0 +1,100 @@
+package trust
+
+import (
+	"cmp"
+	"context"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/storeplan"
+	"github.com/pushfleet/pushfleet/keeper/state"
+)
+
+// Leave gives a member or spare the state leaving. With remove, the leader removes it once its roles have moved, and
+// revokes the API token named token. The caller holds LockHosts.
+func (s *Service) Leave(ctx context.Context, by Caller, name string, remove bool, token string) error {
+	t := s.cfg.State.Trust()
+	old, leaving := t.Departure(name)
+	d := state.Departure{Hash: t.Hosts[name].Hash, Remove: remove || old.Remove, Token: cmp.Or(token, old.Token),
+		Who: by.Who, From: by.From, Why: cmp.Or(by.Why, old.Why)}
+	if leaving && d.Remove == old.Remove && d.Token == old.Token {
+		return nil
+	}
+	roster := withoutDeparture(t, name)
+	roster.Leaving = append(roster.Leaving, d)
+	return s.record(ctx, by, roster, "begin the removal of "+name)
+}
+
+// Stay undoes Leave. Roles that have moved stay where they are.
+func (s *Service) Stay(ctx context.Context, by Caller, name string) error {
+	defer s.LockHosts()()
+	t := s.cfg.State.Trust()
+	if no := t.Refuses(name); no != nil {
+		return refuse(keeperapi.CodePreflight, "it is too late to cancel the removal: %s", no.Message)
+	}
+	if _, leaving := t.Departure(name); !leaving {
+		return refuse(keeperapi.CodePreflight, "no leaving host is named %.128q: see pushctl nodes", name)
+	}
+	return s.record(ctx, by, withoutDeparture(t, name), "cancel the removal of "+name)
+}
+
+// withoutDeparture also leaves out the removals that have finished.
+func withoutDeparture(t *state.Trust, name string) state.Roster {
+	roster := t.Roster
+	roster.Leaving = slices.DeleteFunc(slices.Clone(roster.Leaving), func(d state.Departure) bool {
+		h, joined := t.HostByHash(d.Hash)
+		return !joined || h.Name == name
+	})
+	return roster
+}
+
+// HandOver moves the roles of a node, and returns what that waits for. With recorded, the host must be leaving already.
+func (s *Service) HandOver(ctx context.Context, by Caller, name string, recorded bool) (*keeperapi.HandOver, error) {
+	defer s.LockHosts()()
+	t := s.cfg.State.Trust()
+	switch state := t.States()[name]; {
+	case state == "" && t.Removed[name].Hash == "":
+		return s.handOverReplica(ctx, by, name)
+	case state != keeperapi.HostMember && state != keeperapi.HostSpare:
+	case recorded:
+		return nil, refuse(keeperapi.CodePreflight, "the removal was cancelled: see pushctl keeper audit")
+	default:
+		if err := s.Leave(ctx, by, name, false, ""); err != nil {
+			return nil, err
+		}
+	}
+	if s.outlook.Load() == nil {
+		return &keeperapi.HandOver{Pending: []string{"the keepers are looking for spare hosts"}}, nil
+	}
+	step, tooOld := s.next(ctx, s.Fleet())
+	out := &keeperapi.HandOver{Pending: append([]string{}, step.Pending...), Blocked: step.Blocked[name]}
+	if step.Remove != "" && step.Remove != name {
+		out.Pending = append(out.Pending, step.Remove+" is being removed")
+	}
+	if len(out.Pending) > 0 || out.Blocked != "" {
+		return out, nil
+	}
+	return out, tooOld
+}
+
+// handOverReplica takes one step for a node that was set up by hand, and so has no recorded state.
+func (s *Service) handOverReplica(ctx context.Context, by Caller, name string) (*keeperapi.HandOver, error) {
+	f := s.cfg.Sessions.Fleet()
+	next, pending := storeplan.HandOver(f.Record, &f.Fleet, name)
+	if next == f.Record {
+		return &keeperapi.HandOver{Pending: pending}, nil
+	}
+	return &keeperapi.HandOver{Pending: pending}, s.cfg.Sessions.MoveReplica(ctx, next, by.Who, by.Why)
+}
+
+func (s *Service) finishRemoval(ctx context.Context, name string) error {
+	d, _ := s.cfg.State.Trust().Departure(name)
+	if !s.cfg.State.HasToken(d.Token) {
+		d.Token = ""
+	}
+	out, err := s.Remove(ctx, Caller{Who: d.Who, From: d.From, Why: d.Why}, state.Removal{Node: name, Token: d.Token}, false)
+	if err == nil {
+		s.cfg.Log.Info("removed a leaving host", "host", name, "warnings", out.Warnings)
+	}
+	return err
+}
