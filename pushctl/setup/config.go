@@ -94,7 +94,9 @@ func (h *host) nodeConfig(e *keeperapi.Enrolled) string {
 	}
 	t.set("health", ":7404")
 	t.set("keeper_ca", id.Path(identity.CAFile), "keeper_token_file", id.Path(identity.TokenFile), "fleet", ":"+linkPort, "fleet_advertise", h.Address)
-	fmt.Fprintf(t, "fleet_replica = \":%s\"\ninbox = %d\n", replicaPort, keeperapi.FleetKeepers)
+	if !e.Gateway {
+		fmt.Fprintf(t, "fleet_replica = \":%s\"\ninbox = %d\n", replicaPort, keeperapi.FleetKeepers)
+	}
 	t.set("shard", h.shard)
 	if h.region != "" {
 		fmt.Fprintf(t, "labels = [%q]\n", regionLabel+h.region)

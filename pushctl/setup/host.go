@@ -262,6 +262,7 @@ func (h *host) install(e *keeperapi.Enrolled) (err error) {
 	switch {
 	case e.Shadow:
 		err = durable.WriteFile(h.identity(pushd).Path(identity.TeeSecretFile), []byte(rand.Text()+rand.Text()), 0o600)
+	case e.Gateway:
 	case e.Keeper == nil:
 		err = h.installStandby(e)
 	default:
@@ -288,7 +289,7 @@ func (h *host) install(e *keeperapi.Enrolled) (err error) {
 	if err := h.installProgram(pushd, &e.Node, config); err != nil {
 		return err
 	}
-	if e.Shadow {
+	if e.Shadow || e.Gateway {
 		err = os.RemoveAll(string(h.identity(keeper)))
 	}
 	return errors.Join(err, h.readInstallation())

@@ -24,9 +24,9 @@ const enrollMax = 20 * time.Second
 // Join adds this machine to a fleet.
 func Join(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "join", Category: "fleet", Usage: "join a fleet as a host, a shadow or an operator",
+		Name: "join", Category: "fleet", Usage: "join a fleet as a host, a gateway, a shadow or an operator",
 		UsageText: "pushctl join TOKEN [--name NAME] [--shard NAME] [--region NAME] [--root DIR] …",
-		Description: `With a host token, the command generates this host's private keys, gets its certificates, and configures and starts a node. While the fleet has fewer than three keepers, the host also runs a keeper, a store replica and daily backups. A further host is a spare, which takes over these roles when a host is removed. With a shadow token, the host runs only a shadow node for "pushctl tee". With an operator token, the command only saves the fleet's address and credentials as a pushctl context for the current user.
+		Description: `With a host token, the command generates this host's private keys, gets its certificates, and configures and starts a node. While the fleet has fewer than three keepers, the host also runs a keeper, a store replica and daily backups. A further host is a spare, which takes over these roles when a host is removed. With a gateway token, the host runs only a node, and adds a suffix to its host name if that is taken. With a shadow token, the host runs only a shadow node for "pushctl tee". With an operator token, the command only saves the fleet's address and credentials as a pushctl context for the current user.
 
 The token contains the addresses of the keepers and identifies their CA. If TOKEN is "-", the token is read from standard input, which keeps it out of the process list. If the command is interrupted, run it again with the same token.
 
@@ -47,7 +47,10 @@ The token contains the addresses of the keepers and identifies their CA. If TOKE
 			if err != nil {
 				return app.Misuse(err)
 			}
-			if c.Bool("adopt") && (t.operator || t.shadow) {
+			if c.IsSet("shard") && t.gateway {
+				return app.Usagef("a gateway holds no replica: leave out --shard")
+			}
+			if c.Bool("adopt") && (t.operator || t.shadow || t.gateway) {
 				return app.Usagef("--adopt needs a host token: create one with pushctl invite")
 			}
 			if (c.IsSet("shard") || c.IsSet("region")) && (t.operator || t.shadow) {
@@ -95,7 +98,7 @@ func joinHost(o *app.Options, c *cli.Context, t joinToken) error {
 		return err
 	}
 	if h.installed == nil {
-		if err := h.join(c.Context, o, t); err != nil {
+		if err := h.join(c.Context, o, t, t.gateway && !c.IsSet("name")); err != nil {
 			return err
 		}
 	}
@@ -103,14 +106,15 @@ func joinHost(o *app.Options, c *cli.Context, t joinToken) error {
 	if err != nil {
 		return err
 	}
+	r.Gateway = t.gateway && h.joinedWith(t)
 	if err := h.scheduleBackups(c.Context, r); err != nil {
 		return err
 	}
 	return o.Print(app.One(r, r.lines))
 }
 
-// join enrolls the host and writes its files.
-func (h *host) join(ctx context.Context, o *app.Options, t joinToken) error {
+// join enrolls the host and writes its files. With rename, it changes a name that is taken.
+func (h *host) join(ctx context.Context, o *app.Options, t joinToken, rename bool) error {
 	if a := h.adopted; a != nil && a.hasStore() && a.text("shard") == "" && fmt.Sprint(a.values["inbox"]) == "1" {
 		return errors.New("this node has a store of its own, which cannot be merged into another: run pushctl init --adopt here, and join the other hosts")
 	}
@@ -121,6 +125,10 @@ func (h *host) join(ctx context.Context, o *app.Options, t joinToken) error {
 		return err
 	}
 	enrolled, err := enroll(ctx, o, t, keeperapi.EnrollRequest{Applicant: h.Applicant, Adopt: h.adopting})
+	if no, ok := errors.AsType[*keeperapi.Error](err); ok && rename && no.Code == keeperapi.CodeExists {
+		h.Name = fmt.Sprintf("%.56s-%.6s", h.Name, h.Hash)
+		enrolled, err = enroll(ctx, o, t, keeperapi.EnrollRequest{Applicant: h.Applicant})
+	}
 	if err != nil {
 		return err
 	}

@@ -33,7 +33,7 @@ func (h *host) checkMembership(ctx context.Context, o *app.Options, t joinToken,
 	switch no, refused := errors.AsType[*keeperapi.Error](err); {
 	case err != nil && (!refused || no.Code != keeperapi.CodeToken && no.Code != keeperapi.CodeRemoved):
 		return fmt.Errorf("this host is already set up as %s, and cannot confirm that the fleet at %s knows it, so nothing was changed: %s; if the token is from another fleet or from before a restore, discard it, and otherwise check that those keepers are running", h.Name, at, app.KeeperCause(err))
-	case h.joinedWith(t):
+	case h.joinedWith(t) && !t.gateway:
 		return fmt.Errorf("the fleet at %s no longer knows this host, and the token was already used: create a new one with pushctl invite", at)
 	case replace:
 	case !related:

@@ -43,6 +43,9 @@ func checkFirewall(ctx context.Context, t joinToken) error {
 		return nil
 	}
 	ports := []string{linkPort, replicaPort, keeperapi.RaftPort} // a spare needs them when it takes over
+	if t.gateway {
+		ports = []string{linkPort}
+	}
 	blocked := make([]string, len(t.keepers)*len(ports))
 	var tests sync.WaitGroup
 	for i := range blocked {

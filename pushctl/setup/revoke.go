@@ -40,6 +40,9 @@ func joinTokenLines(f *app.Fleet, tokens []keeperapi.JoinToken) []string {
 		if t.Shadow {
 			invited = "shadow"
 		}
+		if t.Gateway {
+			invited = "gateways"
+		}
 		g.Rows = append(g.Rows, []table.Text{{S: table.Safe(t.ID)}, {S: table.Safe(invited)},
 			{S: t.Expires.Go().Local().Format(time.DateTime)}, {S: table.Safe(creator)}})
 	}
@@ -48,8 +51,8 @@ func joinTokenLines(f *app.Fleet, tokens []keeperapi.JoinToken) []string {
 
 func revokeCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "revoke", Usage: "revoke an unused join token", UsageText: "pushctl invite revoke ID|TOKEN",
-		Description: `Pass an ID from "pushctl invite list", or the join token itself.
+		Name: "revoke", Usage: "revoke a join token", UsageText: "pushctl invite revoke ID|TOKEN",
+		Description: `Pass an ID from "pushctl invite list", or the join token itself. Gateways that have joined with the token stay, but cannot return once they are retired.
 
   pushctl invite revoke 3f9a1c07be52`,
 		Action: e.OnFleet(1, 1, keeperapi.RoleAdmin, func(f *app.Fleet, c *cli.Context) error {

@@ -83,6 +83,8 @@ type hostResult struct {
 	Spare bool   `json:"spare,omitempty" added:"6"` // its keeper is on standby
 	Shard string `json:"shard,omitempty" added:"6"`
 
+	Gateway bool `json:"gateway,omitempty" added:"7"`
+
 	region string // the other replicas of its shard belong there too
 }
 
@@ -103,6 +105,8 @@ func (r *hostResult) lines() []string {
 	case r.Shard != "":
 		lines = append(lines, "it serves the shard "+r.Shard+", which has one copy until it has three hosts",
 			"during a restore, repeat that command now; a shard that pushctl shards does not list needs pushctl shards add "+r.Shard)
+	case r.Gateway:
+		lines = append(lines, "it is a gateway: it holds only connections, and you can stop it at any time")
 	case r.Spare:
 		lines = append(lines, "it is a spare, and takes over a keeper or a store replica when the fleet lacks one")
 	case r.Keepers < keeperapi.FleetKeepers:
