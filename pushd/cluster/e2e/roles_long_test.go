@@ -14,6 +14,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
@@ -21,10 +22,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
 )
-
-func rolesFlags() []string {
-	return []string{"--knob", "inbox.bytes_max=64MB", "--knob", "drain.window=0s"}
-}
 
 // succeeds repeats pushctl until it succeeds, and returns its output.
 func (j *joined) succeeds(args ...string) (out string) {
@@ -205,18 +202,21 @@ func TestSpareDiesDuringRemoval(t *testing.T) {
 	traffic.check(spare)
 }
 
-// TestInterruptedRemoval interrupts a removal while the spare takes over, finishes it, and repeats it once more.
+// TestInterruptedRemoval interrupts a removal while the spare takes over. The keepers finish it, and a repetition
+// changes nothing.
 func TestInterruptedRemoval(t *testing.T) {
 	j := startJoined(t, rolesFlags())
 	j.setUp("n4", "join", j.invite())
 	j.says("spare: n4", "status", "-o", "json")
-	said, err := j.disturbRemoval("n3", "is taking over a keeper", func(pushctl *os.Process) {
+	said, err := j.disturbRemoval("n3", "n4 is ", func(pushctl *os.Process) {
 		_ = pushctl.Signal(os.Interrupt) // the check below fails without it
 	})
-	if err == nil || !strings.Contains(said, "finish it with pushctl nodes remove n3") {
+	if err == nil || !strings.Contains(said, "the keepers go on with it") {
 		t.Fatalf("the interrupted command succeeds, or says %q", said)
 	}
-	j.says("repeat pushctl nodes remove", "status", "-o", "json")
+	j.says("n3 is leaving the fleet", "status", "-o", "json")
+	j.stopsAsRemoved(j.nodes[2])
+	j.isSafe(3)
 	j.says("to remove n3", "keeper", "audit", "-o", "json")
 	if out := j.succeeds("nodes", "remove", "n3"); strings.Contains(out, "the next host that joins") {
 		t.Errorf("the spare has both roles, but the removal says %q", out)
@@ -234,6 +234,80 @@ func TestInterruptedRemoval(t *testing.T) {
 	if after := secret(); !reflect.DeepEqual(before, after) {
 		t.Errorf("the repeated removal has rotated the secret: %+v, then %+v", before, after)
 	}
+}
+
+// TestOverlappingRemovals removes two members at once, one of which leads the keepers.
+func TestOverlappingRemovals(t *testing.T) {
+	j, spares := withSpares(t, "n4", "n5")
+	j.succeeds("keeper", "transfer", "n2")
+	traffic := startStoring(t, j.nodes[0])
+	var removals sync.WaitGroup
+	for _, n := range j.nodes[1:] {
+		removals.Go(func() {
+			if out, err := j.try("", "nodes", "remove", n.id); err != nil {
+				t.Errorf("the removal of %s: %v\n%s", n.id, err, out)
+			}
+		})
+	}
+	removals.Wait()
+	traffic.advance("two new members")
+	j.isSafe(3)
+	traffic.check(spares[1])
+}
+
+// TestCancelledRemoval keeps a host whose successor has died.
+func TestCancelledRemoval(t *testing.T) {
+	j, spares := withSpares(t, "n4")
+	j.refused("no leaving host", "", "nodes", "remove", "n3", "--cancel")
+	said, err := j.disturbRemoval("n3", "is starting its keeper", func(*os.Process) { j.powerOff(spares[0]) })
+	if err == nil || !strings.Contains(said, "pushctl nodes remove n3 --cancel") {
+		t.Fatalf("the removal succeeds, or says %q", said)
+	}
+	j.do("", "nodes", "remove", "n3", "--cancel")
+	j.do("", "nodes", "remove", "n4")
+	j.isSafe(3)
+}
+
+// TestSpareOfRelease060 upgrades a fleet in which a spare holds a replica, and rolls it back after the replica has moved.
+func TestSpareOfRelease060(t *testing.T) {
+	j, old := newJoined(t, rolesFlags()), testrelease.Programs(t, testrelease.V060)
+	j.release = t.TempDir()
+	install := func(dir string) {
+		for _, name := range []string{"pushd", "keeper", "pushctl"} {
+			(&node{t: t, program: j.program(name)}).install(filepath.Join(dir, name))
+		}
+	}
+	install(old)
+	j.nodes = []*node{j.setUp("n1", "init"), j.setUp("n2", "join", j.invite())}
+	j.do("n3", "join", j.invite(), "--name", "n3", "--root", j.home+"/late")
+	spare := j.setUp("n4", "join", j.invite())
+	j.says("3 of 3 replicas in sync", "store")
+	j.nodes = append(j.nodes, j.bootRoot("n3", j.home+"/late"), spare)
+	j.voters()
+	traffic := startStoring(t, spare)
+	switchTo := func(dir string) {
+		install(dir)
+		for _, n := range j.nodes {
+			j.keepers[n].Term(t)
+			j.keepers[n] = testlan.Launch(t, n.id, j.program("keeper"), "--config", n.state+"/etc/keeper/keeper.toml")
+			t.Cleanup(j.keepers[n].Kill)
+			j.voters()
+		}
+		j.says("the loss of any one host; spare: n4", "status", "-o", "json")
+		for _, n := range j.nodes {
+			n.upgrade()
+			j.voters()
+		}
+		traffic.advance("the programs in " + dir)
+		j.isSafe(4)
+	}
+	switchTo(filepath.Dir(testlan.Program("pushd")))
+	j.do("", "invite", "--gateway")
+	switchTo(old)
+	traffic.stop()
+	spare.proc.Kill()
+	j.voters()
+	traffic.check(j.nodes[2])
 }
 
 // TestCopiedDisk boots a copy of a running host, gives the copy another address, and then reuses the host's name.
