@@ -35,3 +35,12 @@ func (e *Engine) LeaderSnapshot() time.Time {
 	}
 	return info.Meta.Snapshot.LastTime
 }
+
+// Members returns the size of the cluster.
+func (e *Engine) Members() int {
+	info, err := e.report(nil)
+	if err != nil || info.Meta == nil {
+		return 0
+	}
+	return info.Meta.Size
+}

@@ -55,6 +55,7 @@ func (e *Engine) replaceLost(login *systemLogin) {
 		e.countLeaderless()
 		if !e.server.JetStreamIsLeader() {
 			leading = time.Time{}
+			e.restoreMajority(login)
 			continue
 		}
 		if leading.IsZero() {
@@ -77,13 +78,12 @@ func (e *Engine) replaceLost(login *systemLogin) {
 	}
 }
 
-// countLeaderless must be called once a second.
+// countLeaderless must be called once a second. A member without a leader can still call itself current.
 func (e *Engine) countLeaderless() {
-	if !e.server.JetStreamIsCurrent() {
-		if info, err := e.report(nil); err == nil && info.Meta != nil && info.Meta.Size > copies {
-			e.leaderless.Add(int64(time.Second))
-			return
-		}
+	info, err := e.report(nil)
+	if err == nil && info.Meta != nil && info.Meta.Size > copies && (info.Meta.Leader == "" || !e.server.JetStreamIsCurrent()) {
+		e.leaderless.Add(int64(time.Second))
+		return
 	}
 	e.leaderless.Store(0)
 }
@@ -91,6 +91,37 @@ func (e *Engine) countLeaderless() {
 // StuckInReplacement reports whether the cluster has lost its majority before it could remove a replaced member.
 // Its streams still take writes, but no consumer can be created.
 func (e *Engine) StuckInReplacement() bool { return time.Duration(e.leaderless.Load()) > electionMax }
+
+// restoreMajority lets two of four members elect a leader, after a replica and its first successor have both been
+// replaced. Each decision so far has reached three members, and so one of these two. No other pair can do the same,
+// because this needs routes to all replicas that the keepers list. The usual quorum returns with the third member.
+func (e *Engine) restoreMajority(login *systemLogin) {
+	if !e.StuckInReplacement() || !e.reachesAllReplicas() {
+		return
+	}
+	if info, err := e.report(nil); err != nil || info.Meta == nil || info.Meta.Size != copies+1 {
+		return
+	}
+	e.leaderless.Store(0)
+	// All servers respond, and the new one refuses, so only the next election tells the result.
+	err := e.askSystem(context.Background(), login, server.JSApiMetaRescue, server.JSApiMetaRescueRequest{QuorumNeeded: copies - 1})
+	e.cfg.Log.Warn("two members of the store were replaced in a row, so the other two elect a leader without them", "response", err)
+}
+
+func (e *Engine) reachesAllReplicas() bool {
+	routes, err := e.server.Routez(nil)
+	if err != nil {
+		return false
+	}
+	peers, _ := e.Peers()
+	reached := 1
+	for _, p := range peers {
+		if p.Copies != "" && slices.ContainsFunc(routes.Routes, func(r *server.RouteInfo) bool { return r.RemoteName == p.ID }) {
+			reached++
+		}
+	}
+	return reached >= copies
+}
 
 // lostMember returns a follower that is silent and that the keepers no longer list as a store node,
 // provided that enough other members answer. leading is how long this server has been the leader.

@@ -54,7 +54,7 @@ func (r *Manager) storeProblems() (all []pushdapi.Problem) {
 	case err == nil && r.recovery() != "":
 		add("store_degraded", "%s; the other two replicas serve meanwhile", r.recovery())
 	case err == nil && e != nil && e.StuckInReplacement():
-		add(pushdapi.ProblemStoreUnavailable, "followers may wait for stored group messages, because a store node has failed while a replica was moving: start that node, or remove it with pushctl nodes remove")
+		add(pushdapi.ProblemStoreUnavailable, "followers may wait for stored group messages, because a store node has failed while a replica was moving: start that node, or replace it with pushctl nodes remove and a spare")
 	case err == nil || r.openingStore():
 	case errors.Is(err, errGrowing) && r.closedFor() < growthMax:
 		add(pushdapi.ProblemStoreNotGrown, "stored messages wait or are refused: %s", err)
