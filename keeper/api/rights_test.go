@@ -36,7 +36,8 @@ func TestRightsOfEveryRoute(t *testing.T) {
 		"operate admin": {"GET /v1/session", "POST /v1/txn", "POST /v1/rollback", "POST /v1/freeze", "POST /v1/rollouts",
 			"POST /v1/rollouts/{id}/advance", "POST /v1/rollouts/{id}/abort", "DELETE /v1/nodes/{id}"},
 		"admin": {"GET /v1/tokens", "POST /v1/tokens", "PUT /v1/limits", "POST /v1/placement", "POST /v1/stores", "GET /v1/backup", "GET /v1/export", "POST /v1/restore", "DELETE /v1/members/{id}",
-			"POST /v1/transfer", "POST /v1/snapshot", "POST /v1/nodes/{id}/remove", "POST /v1/nodes/{id}/handover", "POST /v1/invitations", "POST /v1/rotate",
+			"POST /v1/transfer", "POST /v1/snapshot", "POST /v1/nodes/{id}/remove", "POST /v1/nodes/{id}/handover", "POST /v1/nodes/{id}/leaving", "DELETE /v1/nodes/{id}/leaving",
+			"POST /v1/invitations", "POST /v1/rotate",
 			"POST /v1/config/documents", "POST /v1/config/export", "POST /v1/domains", "GET /v1/invitations", "DELETE /v1/invitations/{id}"},
 	} {
 		for _, route := range routes {
