@@ -187,6 +187,12 @@ func (h *host) removeLostHosts(ctx context.Context, o *app.Options, r *recovery)
 		return err
 	}
 	for _, other := range trust.Hosts {
+		if other.Name == h.Name && other.State == keeperapi.HostLeaving { // a leaving host would not get the new store
+			if err := f.CancelRemoval(ctx, h.Name); err != nil {
+				return err
+			}
+			fmt.Fprintln(o.Err, "cancelled the removal of this host")
+		}
 		if !other.Keeper || slices.ContainsFunc(status.Members, func(m keeperapi.Member) bool { return m.ID == other.Name }) {
 			continue
 		}

@@ -168,6 +168,30 @@ func TestRecoverWithSpares(t *testing.T) {
 	traffic.check(spare)
 }
 
+// TestRecoverOnALeavingHost loses the other two hosts while the last one is leaving.
+func TestRecoverOnALeavingHost(t *testing.T) {
+	j := startJoined(t, rolesFlags())
+	survivor := j.nodes[0]
+	socket := survivor.state + "/run/keeper/keeper.sock"
+	traffic := startStoring(t, survivor)
+	traffic.advance("three hosts")
+	traffic.stop()
+	keepers := keeperapi.NewClient([]string{socket}, keeperapi.ClientOptions{})
+	defer keepers.Close()
+	if _, err := keepers.HandOver(t.Context(), "n1", keeperapi.HandOverRequest{}, false); err != nil {
+		t.Fatal(err)
+	}
+	j.says("leaving", "nodes")
+	for _, n := range j.nodes {
+		j.powerOff(n)
+	}
+	j.refused("start these programs", "n1", "recover", "--root", survivor.state)
+	j.boot(survivor, "n1")
+	j.says("leader_id", "--keeper", socket, "keeper", "status", "-o", "json")
+	j.do("n1", "recover", "--root", survivor.state)
+	traffic.check(survivor)
+}
+
 // disturbRemoval removes a host, and calls disturb when pushctl reports a step. It returns the progress and errors.
 func (j *joined) disturbRemoval(host, step string, disturb func(pushctl *os.Process)) (said string, err error) {
 	cmd := exec.CommandContext(j.t.Context(), j.program("pushctl"), "--timeout", "30s", "nodes", "remove", host)
