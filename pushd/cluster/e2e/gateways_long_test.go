@@ -20,6 +20,7 @@ func TestEightGatewaysComeAndGo(t *testing.T) {
 	j.isHealthy(4)
 	j.lan.Unplug(cutOff.id)
 	j.isHealthy(3)
+	j.refused(": unreachable", "", "--node", j.nodes[0].socket, "erase", "ann") // her connection may be on that gateway
 	testwait.For(roles.GatewayAbsenceMax+testlan.Patience).Every(5*time.Second).Until(t, "the gateways are retired", func() bool {
 		return !strings.Contains(j.succeeds("trust"), "gateway")
 	})

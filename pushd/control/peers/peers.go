@@ -95,18 +95,15 @@ func (d Directory) Replicas(s *pushdapi.Stats) map[string]string {
 	return replicas
 }
 
-// Names lists the other nodes of the fleet. It includes membership.UnknownNodes if their list does not arrive in time.
+// Names lists the other nodes that may have clients, even if they are cut off. It includes membership.UnknownNodes if
+// their list does not arrive in time.
 func (d Directory) Names() (names []string) {
 	if slices.Contains(d.Asker.Await(context.Background()), membership.UnknownNodes) {
 		names = append(names, membership.UnknownNodes)
 	}
-	if peers := d.Member.Peers(); peers != nil {
-		others, _ := peers.Others()
-		for _, p := range others.List {
-			names = append(names, p.ID)
-		}
-	}
-	return names
+	reachable, _ := d.Member.Members()
+	names = slices.DeleteFunc(slices.Concat(names, reachable, d.Member.Known()), func(name string) bool { return name == d.Node })
+	return slices.Compact(slices.Sorted(slices.Values(names)))
 }
 
 // IsRemoved reports whether an operator has removed a node from the fleet.
