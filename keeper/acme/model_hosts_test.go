@@ -256,7 +256,7 @@ func (x *model) changeHosts() {
 }
 
 func (x *model) remove(h *host) {
-	effect, refusal := storeplan.Removal(x.stores, x.observeStore(), h.name)
+	effect, refusal := storeplan.Removal(x.stores, x.observeStore(), h.name, "")
 	x.say("remove %s: %q, %v", h.name, effect, refusal)
 	if refusal != nil {
 		return

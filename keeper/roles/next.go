@@ -61,7 +61,7 @@ func Next(f *Fleet) Step {
 func (f *Fleet) vacate(a Assignment) Step {
 	blocked := map[string]string{}
 	for _, name := range f.Leaving {
-		if step := f.handOver(name); step.Record != nil {
+		if step := f.handOver(name); step.Pending != nil {
 			return step
 		}
 		switch no := f.checkDeparture(a, name); {
@@ -79,7 +79,7 @@ func (f *Fleet) vacate(a Assignment) Step {
 		if f.States[name] != keeperapi.HostSpare || f.Record.Of(holders[name]).Emptied { // a move would interrupt a restore
 			continue
 		}
-		if step := f.handOver(name); step.Record != nil {
+		if step := f.handOver(name); step.Pending != nil {
 			return step
 		}
 	}
@@ -90,6 +90,12 @@ func (f *Fleet) handOver(name string) Step {
 	next, pending := storeplan.HandOver(f.Record, &f.Fleet, name)
 	if next == f.Record {
 		return Step{}
+	}
+	before := f.Record.Nodes()
+	for successor := range next.Nodes() {
+		if _, held := before[successor]; !held && f.Resting[successor] { // the store would lack a replica meanwhile
+			return wait(successor + " gave up a replica, and can take one again five minutes after that")
+		}
 	}
 	return Step{Record: next, Pending: pending}
 }

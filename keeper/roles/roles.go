@@ -21,6 +21,7 @@ type Fleet struct {
 	Raft            []keeperapi.Member // the keepers that have joined the cluster
 	Standby         map[string]bool    // the hosts whose keeper is ready for the role
 	Leaving         []string           // in the order of the requests
+	Resting         map[string]bool    // the result of Holders.Update
 	Staying         map[string]bool    // the leaving hosts that only hand over their roles
 }
 

@@ -1,6 +1,7 @@
 package roles_test
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -91,4 +92,19 @@ func TestAbsences(t *testing.T) {
 	f(4, "a:D b:GD c:GD d:G", "")
 	f(5, "a:D b:GD c:GD d:G", "b")
 	f(9, "a:D c:GD d:G", "c")
+}
+
+func TestReplicaWaitsBeforeItReturnsToAHost(t *testing.T) {
+	holders := roles.Holders{}
+	holders.Update(fleetOf("a:KR b:KR c:KR d").Record, time.Unix(0, 0))
+	f := func(minute int64, want string) {
+		t.Helper()
+		fleet := fleetOf("a:KR b:KR c:K d:KRL")
+		fleet.Resting = holders.Update(fleet.Record, time.Unix(60*minute, 0))
+		if step := roles.Next(fleet); !strings.Contains(cmp.Or(step.Pending...), want) {
+			t.Errorf("minute %d: got %+v, want %q", minute, step, want)
+		}
+	}
+	f(5, "c gave up a replica")
+	f(6, "c is starting its replica")
 }

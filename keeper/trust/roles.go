@@ -25,10 +25,11 @@ type outlook struct {
 	step  roles.Step
 }
 
-// Fleet gathers the facts for package roles. Only the leader has them.
+// Fleet gathers the facts for package roles. Only the leader has them. The caller holds LockHosts.
 func (s *Service) Fleet() *roles.Fleet {
 	f, t := s.cfg.Sessions.Fleet(), s.cfg.State.Trust()
 	f.Raft = s.cfg.Member.Status().Members
+	f.Resting = s.holders.Update(f.Record, time.Now())
 	f.Leaving = t.Leaving()
 	f.Keepers, f.Standby, f.Staying = map[string]bool{}, map[string]bool{}, map[string]bool{}
 	for name, h := range t.Hosts {

@@ -71,12 +71,13 @@ type Service struct {
 	cfg      Config
 	second   secondFleet
 	standbys standbys
-	changing sync.Mutex              // see LockHosts
+	changing sync.Mutex // see LockHosts
+	holders  roles.Holders
 	outlook  atomic.Pointer[outlook] // nil unless this keeper has led for a moment
 }
 
 // New returns a service; the leader calls Run.
-func New(cfg Config) *Service { return &Service{cfg: cfg} }
+func New(cfg Config) *Service { return &Service{cfg: cfg, holders: roles.Holders{}} }
 
 // Caller is for the audit log.
 type Caller struct{ Who, From, Why string }
