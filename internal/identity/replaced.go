@@ -27,8 +27,8 @@ var ErrReplaced = errors.New("this host was replaced by pushctl recover or a res
 	"to rejoin, run pushctl invite in the fleet and pushctl join TOKEN here, which keeps the old files")
 
 // ErrRemoved means that the fleet refuses the host. Unlike a replaced host, it may first send its clients away.
-var ErrRemoved = errors.New("this host was removed from the fleet by pushctl nodes remove; " +
-	"to rejoin, run pushctl invite in the fleet and pushctl join TOKEN here, which keeps the old files")
+var ErrRemoved = errors.New("this host was removed from the fleet by pushctl nodes remove, or is a gateway whose join token was revoked; " +
+	"to rejoin, run pushctl invite (for a gateway, with --gateway) in the fleet and pushctl join TOKEN here, which keeps the old files")
 
 // removedText is the content of ReplacedFile for ErrRemoved.
 const removedText = "removed\n"

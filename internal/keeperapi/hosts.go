@@ -64,8 +64,9 @@ func (c *Client) HandOver(ctx context.Context, id string, r HandOverRequest, rec
 
 // BeginRemoval gives a host the state HostLeaving. CodeNotFound means that the node is no joined host, or that the
 // leader runs an earlier release.
-func (c *Client) BeginRemoval(ctx context.Context, id string, r LeaveRequest) error {
-	return c.change(ctx, http.MethodPost, nodePath(id, "leaving"), r, nil, 0)
+func (c *Client) BeginRemoval(ctx context.Context, id string, r LeaveRequest) (plan *Removal, err error) {
+	err = c.change(ctx, http.MethodPost, nodePath(id, "leaving"), r, &plan, 0)
+	return plan, err
 }
 
 // CancelRemoval undoes BeginRemoval.

@@ -83,10 +83,11 @@ func (s *Server) beginRemoval(ctx context.Context, r *http.Request, who identity
 	if state := s.cfg.State.HostStates()[id]; state == "" || state == keeperapi.HostGateway {
 		return nil, refuse(keeperapi.CodeNotFound, "no member or spare is named %.128q: see pushctl nodes", id)
 	}
-	if _, err := s.remove(ctx, id, who, &keeperapi.RemoveRequest{Token: b.Token, Why: b.Why, DryRun: true}); err != nil {
+	plan, err := s.remove(ctx, id, who, &keeperapi.RemoveRequest{Token: b.Token, Why: b.Why, DryRun: true})
+	if err != nil {
 		return nil, err
 	}
-	return nil, s.cfg.Trust.Leave(ctx, who.caller(b.Why), id, true, b.Token)
+	return plan, s.cfg.Trust.Leave(ctx, who.caller(b.Why), id, true, b.Token)
 }
 
 func (s *Server) cancelRemoval(ctx context.Context, r *http.Request, who identity) (any, error) {

@@ -4,6 +4,9 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
@@ -34,10 +37,14 @@ func refusedWith(err error, code keeperapi.Code) bool {
 // needsUpgrade reports whether a keeper's release is too old for a spare to take over. A removal must not wait for that.
 func needsUpgrade(err error) bool { return refusedWith(err, keeperapi.CodeVersion) }
 
-// begin records the removal if the keepers can, and returns when the host can be removed.
-func (h *handOver) begin(ctx context.Context, token string) error {
-	err := h.f.BeginRemoval(ctx, h.name, keeperapi.LeaveRequest{Token: token, Why: h.why})
+// begin records the removal if the keepers can, and returns when the host can be removed. It updates the plan.
+func (h *handOver) begin(ctx context.Context, token string, plan *keeperapi.Removal) error {
+	recorded, err := h.f.BeginRemoval(ctx, h.name, keeperapi.LeaveRequest{Token: token, Why: h.why})
 	h.recorded = err == nil
+	if h.recorded && plan.Leaving == nil && recorded.Leaving != nil && !slices.Contains(recorded.Leaving, h.name) {
+		*plan = *recorded
+		fmt.Fprintln(h.f.Err, "another removal has just begun, so the plan is now:\n"+strings.Join(planLines(plan), "\n"))
+	}
 	if err == nil || refusedWith(err, keeperapi.CodeNotFound) {
 		err = h.await(ctx)
 	}

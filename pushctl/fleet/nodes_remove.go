@@ -62,7 +62,7 @@ func removeNode(f *app.Fleet, c *cli.Context) error {
 	own := !older && plan.Keeper && usesOnlyKeeper(c.Context, f, name)
 	if !older && !request.Force && (plan.Leaving != nil || (plan.Successor != "" || plan.Store != "") && isRunning(c.Context, f, name)) {
 		h := &handOver{f: f, name: name, why: request.Why, own: own}
-		if err := h.begin(c.Context, request.Token); err != nil {
+		if err := h.begin(c.Context, request.Token, plan); err != nil {
 			if h.recorded {
 				printRemovalWarnings(f, plan)
 			}

@@ -101,6 +101,8 @@ func joinHost(o *app.Options, c *cli.Context, t joinToken) error {
 		if err := h.join(c.Context, o, t, t.gateway && !c.IsSet("name")); err != nil {
 			return err
 		}
+	} else if !h.joinedWith(t) {
+		fmt.Fprintf(o.Err, "this host is already in the fleet, so the token was not used; to change its role, first run pushctl nodes remove %s\n", h.Name)
 	}
 	r, err := h.resume(c.Context, o)
 	if err != nil {
