@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
@@ -146,4 +147,36 @@ func TestStreamsDoNotHideThatACohortHasStoppedReading(t *testing.T) {
 	}
 	f.expect(t, calmSteps, "", frozen())
 	f.expect(t, 10, "transport ws", frozen(0, 1, 2, 3, 4, 5, 6, 7, 8, 9))
+}
+
+// A third of 60 users poll. Those of one network disappear, and the other 16 users of that network may fall silent.
+func TestVanishedPollersDoNotHideAnOutage(t *testing.T) {
+	f := func(others pushdapi.UserState, want string) {
+		t.Helper()
+		var s State
+		for step := range 20 {
+			var users []pushdapi.SampledUser
+			for i := range 60 {
+				u := pushdapi.SampledUser{Hash: uint32(i), Weight: 1, State: pushdapi.UserServed, Transport: []string{"ws", "sse", push.ProtoPoll.String()}[i%3],
+					Addr: netip.AddrFrom4([4]byte{10, byte(i / 24), 0, byte(i)})}
+				hit := step >= 15 && i < 24
+				if hit {
+					u.State = others
+				}
+				if !hit || i%3 != 2 {
+					users = append(users, u)
+				}
+			}
+			s = s.Next(Input{Tables: []Table{s.Table("a", users)}})
+		}
+		got := ""
+		for _, o := range s.Outages {
+			got += o.String()
+		}
+		if got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	f(pushdapi.UserSilent, "network 10.0.0.0/24")
+	f(pushdapi.UserServed, "")
 }

@@ -23,6 +23,7 @@ func Silence() chance.Threshold { return chance.Threshold{Excess: fleetExcess, Z
 type Past struct {
 	ID
 	Users    float64 `json:"users"`
+	Polling  float64 `json:"polling,omitempty"` // the part of Users with long polls
 	Troubled float64 `json:"troubled"`          // the share of silent and unserved users
 	Silent   float64 `json:"silent"`            // the part of that share that is silent
 	Steps    int     `json:"steps"`             // that it was learned from, up to learnSteps
@@ -39,7 +40,18 @@ type comparison struct {
 // now returns the share of troubled users, apart from some. Silent clients stay when the others leave or are drained,
 // so a cohort that shrinks is measured against its usual size.
 func (c *comparison) now(apart float64) chance.Share {
-	return c.share(c.troubled()-apart, max(c.Users, c.past.Users))
+	return c.share(c.troubled()-apart+c.vanished(apart), max(c.Users, c.past.Users))
+}
+
+// vanished estimates the polling users who are cut off. They leave no silent connection behind, so those who are missing
+// are assumed to fare like the users of the other transports.
+func (c *comparison) vanished(apart float64) float64 {
+	missing := min(c.past.Polling-c.Polling, c.past.Users-c.Users)
+	others := chance.Share{Part: c.Silent - apart, Of: c.past.Users - c.past.Polling}
+	if missing <= 0 || others.Of < missing/2 { // too few to judge by
+		return 0
+	}
+	return missing * others.Ratio()
 }
 
 func (c *comparison) elsewhere() chance.Share {
@@ -88,5 +100,6 @@ func (c *comparison) learn() {
 		p.Troubled += shareWeight * (c.troubled()/users - p.Troubled)
 		p.Silent += shareWeight * (c.Silent/users - p.Silent)
 	}
+	p.Polling += sizeWeight * (c.Polling - p.Polling)
 	p.Users += sizeWeight * (c.Users - p.Users)
 }

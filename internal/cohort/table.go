@@ -50,7 +50,8 @@ type Row struct {
 	Victims   pushdapi.Numbers `json:"victims,omitempty"`   // the hashes of some troubled users, if the cohort has an outage
 
 	// Pinged counts the users with a WebSocket, and those of them who are troubled.
-	Pinged chance.Share `json:"pinged,omitzero"`
+	Pinged  chance.Share `json:"pinged,omitzero"`
+	Polling float64      `json:"polling,omitempty"` // the users with long polls
 }
 
 func (r *Row) troubled() float64 { return r.Silent + r.Unserved }
@@ -64,6 +65,7 @@ func (r *Row) add(other *Row, sign float64) {
 	r.Explained += sign * other.Explained
 	r.Squares += sign * other.Squares
 	r.Pinged.Part += sign * other.Pinged.Part
+	r.Polling += sign * other.Polling
 	r.Pinged.Of += sign * other.Pinged.Of
 }
 
@@ -139,6 +141,9 @@ func (s *State) Table(node string, users []pushdapi.SampledUser) (t Table) {
 func (s *State) count(r *Row, u *pushdapi.SampledUser, cohorts []ID) {
 	r.Users += u.Weight
 	r.Squares += u.Weight * u.Weight
+	if u.Transport == "poll" {
+		r.Polling += u.Weight
+	}
 	if u.Transport == "ws" {
 		r.Pinged.Of += u.Weight
 		if u.State != pushdapi.UserServed {

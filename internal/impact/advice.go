@@ -54,7 +54,7 @@ var advice = map[string]string{
 	"unknown_app":               "clients use an app key that no application has: compare the front end's key with the application's",
 	"app_full":                  "the application is at its connection limit: raise the knob app.NAME.conns_max",
 	"max_conns":                 "the node is full: raise conns.max or add a node",
-	"denied":                    "an address list keeps them out: check the knob conns.deny and pushctl config get deny",
+	"denied":                    "an address list keeps them out: check the knobs conns.deny and conns.allow, and pushctl config get deny",
 	"barred":                    "a back end has banned these users: check its bans",
 	"subscribe forbidden":       "the tokens do not allow these groups: check the binds claim and groups.open",
 	"command forbidden":         "the tokens do not allow this command: check their claims",
