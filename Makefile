@@ -28,7 +28,7 @@ gofmt = files=$$(gofmt -l $$(find . -name '*.go' -not -path '*/node_modules/*' -
 run: build ## a node on loopback with a little traffic, until ctrl-C
 	@scripts/run.sh
 
-quick: build ## the format check, and the logic tests that your changes since BASE (the upstream branch) can reach
+quick: build ## the format check, and the logic tests that your changes since BASE (the main branch) can reach
 	@$(gofmt)
 	@scripts/test.sh quick
 
