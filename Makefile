@@ -138,8 +138,8 @@ simulate: ONLY = pushd/cluster/routing pushd/gateway pushctl/experiment keeper -
 long soak-fleet soak-hosts soak-keeper soak-experiments simulate:
 	@$(if $(NEMESIS),E2E_NEMESIS=$(NEMESIS)) $(if $(CLIENTS),E2E_CLIENTS=$(CLIENTS)) FULL=1 ONLY='$(ONLY)' scripts/test.sh long
 
-referee: build ## compares status, top, why, rollouts and experiments with the clients' own records, from SEED (1); needs an idle machine
-	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run TestScore -v ./internal/referee/e2e -referee.seed $(or $(SEED),1)
+referee: build ## compares status, top, why, rollouts and experiments with the clients' own records, from SEED (5001); needs an idle machine
+	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run TestScore -v ./internal/referee/e2e -referee.seed $(or $(SEED),5001)
 
 fuzz: ## every fuzz target for FUZZTIME (60s)
 	scripts/fuzz.sh $(FUZZTIME)

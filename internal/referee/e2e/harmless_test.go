@@ -150,8 +150,8 @@ func scoreHarmless(t *testing.T, users, situations int) {
 		cancel()
 	}
 	score(t, "samples of status have nothing critical", uncritical, samples, 1, 1)
-	score(t, "are healthy", healthy, samples, 0.97, 0.99)
-	score(t, "have the unserved users within one percentage point", accurate, samples, 0.8, 1)
+	score(t, "are healthy", healthy, samples, 0.99, 0.99)
+	score(t, "have the unserved users within one percentage point", accurate, samples, 0.95, 1)
 	pages := alerts.fired("page", started)
 	t.Logf("score: the pages are %v, and the tickets %v; the goal is no page", pages, alerts.fired("ticket", started))
 	if pages != nil {

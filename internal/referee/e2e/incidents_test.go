@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	firstSeed  = flag.Uint64("referee.seed", 1, "the first seed of the scores")
+	firstSeed  = flag.Uint64("referee.seed", 5001, "the first seed of the scores")
 	atOnce     = flag.Int("referee.parallel", 10, "how many worlds run at once; too many overload the machine, and the clients then raise alarms")
 	alertRules = flag.String("referee.rules", "../../../dashboards/alerts/pushfleet.yml", "the alert rules that were shipped with the programs in BIN")
 )
@@ -125,8 +125,8 @@ func TestScoreOfIncidents(t *testing.T) {
 		score(t, what, len(courses)-len(slices.DeleteFunc(slices.Clone(courses), is)), len(courses), floor, goal)
 	}
 	count("crowds are healthy before their incident", 0.95, 1, func(c *course) bool { return c.quietBefore })
-	count("incidents are flagged within 45 s and until they end", 0.8, 0.9, func(c *course) bool { return c.flagged })
-	count("have the right number of users", 0.6, 0.8, (*course).usersRight)
-	count("have no delay that top or why gets wrong", 0.75, 1, func(c *course) bool { return c.waitRight() && c.whyRight() })
+	count("incidents are flagged within 45 s and until they end", 0.9, 0.9, func(c *course) bool { return c.flagged })
+	count("have the right number of users", 0.8, 0.8, (*course).usersRight)
+	count("have no delay that top or why gets wrong", 0.8, 1, func(c *course) bool { return c.waitRight() && c.whyRight() })
 	count("are gone 75 s after their end", 0.9, 1, func(c *course) bool { return c.cleared })
 }
