@@ -137,7 +137,7 @@ func (s script) simulateWith(workload func(*cluster) SimWorkload) *cluster {
 	for waited := time.Duration(0); waited < gapMax && !c.workload.Finish(); waited += time.Second {
 		c.clock.run(time.Second)
 	}
-	c.clock.run(silence + time.Second) // for the search of a group log
+	c.clock.run(2*silence + time.Second) // the search of a group log may first wait for the round that is running
 	h := &testdelivery.History{Nodes: len(c.machines), GapMax: gapMax, Messages: c.recordMessages(), Failures: c.failures(), Takeovers: s.takeovers()}
 	for i := range h.Messages {
 		m := &h.Messages[i]
