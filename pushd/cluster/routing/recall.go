@@ -59,7 +59,8 @@ func (rc *recalls) add(c *Recall) {
 func (rc *recalls) start() {
 	for left := len(rc.queued); left > 0 && len(rc.active) < recallsMax; left-- {
 		c := rc.queued[0]
-		if rc.queued = rc.queued[1:]; rc.routes.moveOf(c.Name.Partition()) != nil {
+		rc.queued = rc.queued[1:]
+		if id := c.Name.Partition(); rc.routes.moveOf(id) != nil || rc.outwaitsDetours(c) && rc.hadDetour(id, rc.routes.ownerOf(id), rc.host.Now()) {
 			rc.retryRecall(c)
 		} else {
 			rc.sendRecall(c)
@@ -76,20 +77,36 @@ func (rc *recalls) retryRecall(c *Recall) {
 	rc.host.Wake()
 }
 
-// sendRecall insists on an exact result for longer than the nodes need to replace an owner that has just failed.
+// insists reports whether a recall still waits for an exact result. It does so for longer than the nodes need to
+// replace an owner that has just failed.
+func (rc *recalls) insists(c *Recall) bool {
+	return rc.host.Now()-c.began <= rc.host.Limits().Silence*3/2
+}
+
+// outwaitsDetours is false for the log of a group, which asks again by itself after an inexact result.
+func (rc *recalls) outwaitsDetours(c *Recall) bool { return c.Name.IsUser() && rc.insists(c) }
+
+// hadDetour reports whether a message that went around an owner may still have been on its way to the old gateway at a
+// time. That also happens when a node returns, until all entry nodes have linked to it.
+func (rc *recalls) hadDetour(id partition.ID, owner *peer, at time.Duration) bool {
+	detour := rc.gateway.lastDetour(id, owner)
+	return detour != 0 && detour >= at-rc.host.Limits().Silence
+}
+
 func (rc *recalls) sendRecall(c *Recall) {
 	id, silence := c.Name.Partition(), rc.host.Limits().Silence
-	owner := rc.routes.ownerOf(id)
+	owner, sent := rc.routes.ownerOf(id), rc.host.Now()
 	var serial uint64
 	serial = rc.requests.ask(owner, nil, func(a *Answer) {
 		delete(rc.active, serial)
 		rc.removeUncut(c)
-		if a == nil || a.result(0) == recallRetry || c.overtaken {
+		detour := rc.hadDetour(id, owner, sent)
+		if a == nil || a.result(0) == recallRetry || c.overtaken || detour && rc.outwaitsDetours(c) {
 			rc.retryRecall(c)
 			return
 		}
-		trouble := max(rc.gateway.lastTrouble(id), rc.gateway.lastDetour(id, owner))
-		c.Done(a.payloads, a.result(0) == recallExact && (trouble == 0 || trouble < c.began-silence))
+		trouble := rc.gateway.lastTrouble(id)
+		c.Done(a.payloads, a.result(0) == recallExact && !detour && (trouble == 0 || trouble < c.began-silence))
 		rc.start()
 	})
 	c.owner, c.overtaken = owner, false
@@ -98,7 +115,7 @@ func (rc *recalls) sendRecall(c *Recall) {
 	w := writer{kindRecall}
 	w.uint(serial)
 	w.hash(uint64(c.Name))
-	w.bool(rc.host.Now()-c.began > silence*3/2) // the owner is to go ahead even if the result is not exact
+	w.bool(!rc.insists(c)) // the owner is to go ahead even if the result is not exact
 	w.text(c.Epoch)
 	w.bytes(c.Query)
 	rc.gateway.sendSubscriptions()

@@ -141,6 +141,29 @@ func TestRecallWaitsForMarkers(t *testing.T) {
 	}
 }
 
+// One entry node links to an owner later than the gateways do, as after that owner's restart.
+func TestRecallWaitsUntilADetourIsOver(t *testing.T) {
+	w := newWorld(t, 1, 4)
+	entry, owner, gateway, next := w.nodes[0], w.nodes[1], w.nodes[2], w.nodes[3]
+	c := gateway.connect(ownedBy(owner))
+	next.connect(c.name)
+	w.run(time.Second)
+	w.cut(entry, owner, true)
+	entry.send(c.name, 0)
+	w.run(3 * silence)
+	entry.send(c.name, 0)
+	clear(w.cuts)
+	w.run(time.Second)
+	recalled := false
+	next.do(func() {
+		next.Recall(&Recall{Name: c.name, Cut: func() {}, Done: func(buffers [][]byte, exact bool) { recalled = len(buffers) == 1 && exact }})
+	})
+	w.run(2 * silence)
+	if !recalled || len(c.got) != 2 {
+		t.Errorf("exact buffer: %v, messages: %v", recalled, c.got)
+	}
+}
+
 // The owner's previous process has taken the first message with it.
 func TestSuccessorDoesNotOvertakeALostFlight(t *testing.T) {
 	w := newWorld(t, 1, 3)
