@@ -49,6 +49,11 @@ func checkTransports(t *testing.T, command balancer, each int, victims ...int) {
 	f := startBalancedFleet(t, command)
 	r := &transportRun{balancedFleet: f, receivers: startReceivers(t, f, each), began: time.Now()}
 	r.addTargets()
+	r.settle(f.nodes[0].API)
+	r.awaitPresence("fleet.user.online")
+	r.mu.Lock()
+	clear(r.offline) // like their other events, those from the start of the clients belong to no round
+	r.mu.Unlock()
 	table := "received/lost/twice/gaps/offline"
 	for _, e := range []struct {
 		name string
