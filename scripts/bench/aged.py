@@ -1,13 +1,13 @@
 #!/usr/bin/env python3
 """Fills a store, and keeps a chat running until all its messages have been replaced three times. Half of the messages
-go to full rooms, and both rooms and users are skewed. Users return, acknowledge and follow, and one is erased in each
-turnover. The limits on count and size delete messages, and in the last fifth of each turnover the limit on age does.
+go to full rooms, and both rooms and users are skewed. Users return, acknowledge and follow, and one is erased at the
+end. The limits on count and size delete messages, and in the last fifth of each turnover the limit on age does.
 Each node has a control group with a memory limit, so this needs root. Prints a table in Markdown, and writes a plot.
 Exits with 1 if a message was refused, or a quiet user has lost one.
 
 With --measure, most of each turnover is written at full speed, with a sixteenth for rooms, and is not measured. Each
 node may use 4 GiB more meanwhile, as for the first filling. The older blocks have fewer holes than in a real chat. The
-erasure and the lower age fall into the short measured part, so its CPU time is higher than that of a whole turnover.
+lower age falls into the short measured part, so its CPU time is higher than that of a whole turnover.
 
   scripts/bench/aged.py --measure 45 --bytes 4000     2 GiB, in a fraction of the time
   scripts/bench/aged.py                           2 GiB: about 3.2 hours, and up to 8 GiB of disk for each replica
@@ -261,7 +261,7 @@ class Chat:
         cost = (cpu(self.server.processes) - before) / len(writes) / batch * 1e6
         return Sample(cost, max(map(resident_mib, self.server.processes)), self.server.disk() / 2**20, max(waits) * 1e3, sum(refused), failed)
 
-    def turnover(self, number: int) -> list[Sample]:
+    def turnover(self) -> list[Sample]:
         """Each sample has a quiet user, who returns up to half a turnover later."""
         began, seconds = time.monotonic(), min(self.options.measure, self.options.turnover)
         if seconds < self.options.turnover:
@@ -269,18 +269,22 @@ class Chat:
         samples = []
         running: list[Future[None]] = []
         for i in range(SAMPLES):
-            if i == SAMPLES // 3:
-                running.append(self.pool.submit(self.control, "erase", f"user-{10 + number}"))
             if i == SAMPLES * 4 // 5:  # what is older than this turnover expires at once
                 running.append(self.pool.submit(self.set_age, f"{max(60, time.monotonic() - began):.0f}s"))
             self.add_quiet_user()
             samples.append(self.sample(seconds / SAMPLES, self.either, True))
             samples[-1].lost = int(not self.server.has_message(self.quiet[0]))
         self.set_age("72h")
-        while not all(command.done() for command in running):  # writes must not wait for the rest of the erasure either
-            rest = self.sample(1, self.either, True)
-            samples[-1].wait = max(samples[-1].wait, rest.wait)
-            samples[-1].refused += rest.refused
+        for command in running:
+            command.result()
+        return samples
+
+    def erasure(self) -> list[Sample]:
+        """Keeps the chat running until an active user is erased."""
+        command = self.pool.submit(self.control, "erase", "user-10")
+        samples = [self.sample(1, self.either, True)]
+        while not command.done():
+            samples.append(self.sample(1, self.either, True))
         return samples
 
 
@@ -331,7 +335,7 @@ def main() -> None:
         print("| Phase | CPU per message | Median | Memory | Disk | Slowest write | Refused | Failed visits | Lost |\n|---|" + "--:|" * 8)
         samples = []
         for number in range(TURNOVERS):
-            samples += chat.turnover(number)
+            samples += chat.turnover()
             row(f"Turnover {number + 1}", samples[-SAMPLES:])
             options.plot.write_text(plot(samples))
         chat.fill(0.5)  # replaces what has expired, because a full store is cleaned most often
@@ -340,6 +344,9 @@ def main() -> None:
             phase = [chat.sample(1, target, False) for _ in range(max(5, round(options.messages / 16 / options.rate)))]
             row(name, phase)
             samples += phase
+        erasure = chat.erasure()
+        row(f"An erasure, for {len(erasure)} s", erasure)
+        samples += erasure
     sys.exit(chat.failed or any(sample.refused or sample.lost for sample in samples))
 
 
