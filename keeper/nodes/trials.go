@@ -34,7 +34,8 @@ func reaches(r *keeperapi.Rollout, n *keeperapi.Node) bool {
 }
 
 // begin returns a new trial. Soon after a harmful attempt to change the same knob, it takes the time before that attempt
-// as its reference, because the same harm would otherwise look usual.
+// as its reference, because the same harm would otherwise look usual. A reference is passed on only once, or a lasting
+// harm with another cause would undo every further attempt.
 func (t *trials) begin(l *look, rollouts []keeperapi.Rollout) *trial {
 	const rememberedMS = 5 * aftermathMS
 	for _, r := range slices.Backward(rollouts) {
@@ -43,7 +44,10 @@ func (t *trials) begin(l *look, rollouts []keeperapi.Rollout) *trial {
 			continue
 		}
 		for knob := range r.Values {
-			if _, same := l.rollout.Values[knob]; same {
+			switch _, same := l.rollout.Values[knob]; {
+			case same && earlier.clearAt != 0:
+				return &trial{before: map[string][]keeperapi.Harm{}}
+			case same:
 				return &trial{before: maps.Clone(earlier.before), clearAt: r.EndedAt + aftermathMS}
 			}
 		}
