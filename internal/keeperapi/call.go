@@ -206,8 +206,8 @@ func untouched(err error) bool {
 	return dialError(err)
 }
 
-// dialError tells errors before anything was sent: nobody listens, or it is somebody
-// who is not trusted.
+// dialError reports whether a request failed before it was sent, because no server listens or its certificate is not
+// trusted.
 func dialError(err error) bool {
 	_, stranger := errors.AsType[*tls.CertificateVerificationError](err)
 	op, ok := errors.AsType[*net.OpError](err)
