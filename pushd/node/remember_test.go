@@ -71,8 +71,10 @@ func TestWhoComesBackGetsWhatItsGroupsWereSent(t *testing.T) {
 	c.next("live again") // the position was of the frame before
 	c.next("last")
 	c.leave(n)
+	other = read(t, n, "user=v&group=a", 0)
 	for range 101 {
 		storeToGroup(t, n, "a", "x")
+		other.next(`"x"`) // a message that the node has not read yet would arrive live, and displace nothing
 	}
 	read(t, n, me+c.pos(), 0).next(`"type":"gap"`)
 }
