@@ -82,10 +82,11 @@ func (b *builder) compact(ctx context.Context, info *jetstream.StreamInfo) error
 	b.tail.suspect(head.upto)
 	deleted := search.Result()
 	rest := slices.DeleteFunc(slices.Clone(have.segments), func(s *segment) bool { return s.upto > have.upto })
+	var buffer []byte
 	for len(rest) > 0 && ctx.Err() == nil && !b.stale.Load() {
 		n, size := fitTogether(rest, deleted, int64(b.config.SegmentBytes))
 		if n > 1 || size < rest[0].size-rest[0].size/16 {
-			if err := errors.Join(b.rewrite(rest[:n], deleted), b.writeTail()); err != nil {
+			if err := errors.Join(b.rewrite(rest[:n], deleted, &buffer), b.writeTail()); err != nil {
 				return err
 			}
 		}
@@ -108,10 +109,10 @@ func fitTogether(segments []*segment, deleted surplus.List, sizeMax int64) (n in
 }
 
 // rewrite replaces adjoining segments by one without the deleted messages.
-func (c *Copy) rewrite(segments []*segment, deleted surplus.List) error {
+func (c *Copy) rewrite(segments []*segment, deleted surplus.List, buffer *[]byte) error {
 	joined := newBatch(segments[0].after)
 	for _, s := range segments {
-		file, err := s.readAt(0, s.size)
+		file, err := s.readAll(buffer)
 		if err == nil {
 			err = joined.addSegment(s, file, func(seq uint64, _ string) bool { return deleted.Has(seq) })
 		}

@@ -79,11 +79,12 @@ func (c *Copy) Erase(ctx context.Context, entry, upto uint64, covers Covers) err
 	if c.contents.identity == 0 { // the files have not been opened
 		return c.remove()
 	}
+	var buffer []byte
 	for _, s := range slices.Clone(c.contents.segments) {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		if c.eraseIn(s, covers) != nil {
+		if c.eraseIn(s, covers, &buffer) != nil || c.writeTail() != nil {
 			return c.remove()
 		}
 	}
@@ -95,8 +96,8 @@ func (c *Copy) Erase(ctx context.Context, entry, upto uint64, covers Covers) err
 }
 
 // eraseIn writes a segment again if it has a covered message.
-func (c *Copy) eraseIn(s *segment, covers Covers) error {
-	file, err := s.readAt(0, s.size)
+func (c *Copy) eraseIn(s *segment, covers Covers, buffer *[]byte) error {
+	file, err := s.readAll(buffer)
 	if err != nil {
 		return err
 	}

@@ -3,6 +3,7 @@ package readcopy
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 
 	"github.com/nats-io/nats.go/jetstream"
@@ -11,6 +12,9 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store/surplus"
 )
 
+// blockReadCost is how many bytes of a sequential read cost as much as reading one block from the disk.
+const blockReadCost = 32 << 10
+
 // ErrBehind means that the copy does not have all requested positions yet.
 var ErrBehind = errors.New("the read copy is behind the log")
 
@@ -18,7 +22,7 @@ var ErrBehind = errors.New("the read copy is behind the log")
 var ErrNoCopy = errors.New("this node has no read copy")
 
 // Surplus returns the messages that are beyond inbox.messages_max in the log up to a position. With skipCleaned, it
-// omits those that are known to be deleted. It reads all files of the copy.
+// omits those that are known to be deleted.
 func (c *Copy) Surplus(ctx context.Context, info *jetstream.StreamInfo, upto uint64, skipCleaned bool) (surplus.List, error) {
 	if c.config.Dir == "" || c.failing.Load() {
 		return nil, ErrNoCopy
@@ -35,7 +39,19 @@ func (c *Copy) Surplus(ctx context.Context, info *jetstream.StreamInfo, upto uin
 	return search.Result(), nil
 }
 
-// walk gives a search all messages up to a position, the newest first. Segments may be replaced meanwhile.
+// walker gives a search the messages that can be surplus, the newest first.
+type walker struct {
+	search      *surplus.Search
+	first, upto uint64            // of the positions that are left
+	crowded     map[uint32]bool   // see crowdedHashes
+	unfinished  map[string]uint32 // the subjects seen so far that can have older messages, with their hashes
+	buffer      []byte
+}
+
+// walk runs a search over the messages up to a position. Segments may be replaced meanwhile.
+//
+// It reads only subjects with too many messages. In the part of the log that was cleaned before, it reads only those
+// that have had a message since. Its cost therefore follows the writes to full rooms, and not the size of the store.
 func (c *Copy) walk(ctx context.Context, identity, upto uint64, search *surplus.Search) error {
 	c.mu.RLock()
 	have := c.contents
@@ -44,52 +60,92 @@ func (c *Copy) walk(ctx context.Context, identity, upto uint64, search *surplus.
 	if have.identity != identity || head.upto < upto || c.stale.Load() {
 		return ErrBehind
 	}
-	add := func(subject string, seq uint64, size int64) {
-		if seq >= have.first && seq <= upto {
-			search.Add(subject, surplus.Message{Seq: seq, Size: size})
+	w := walker{search: search, first: have.first, upto: upto, unfinished: map[string]uint32{}}
+	var counted []*segment
+	err := c.eachSegment(ctx, identity, min(upto, head.after), func(s *segment) error {
+		counted = append(counted, s)
+		return s.count(&w.buffer)
+	})
+	if err != nil {
+		return err
+	}
+	w.crowded = crowdedHashes(counted, &head, search.KeepMin())
+	for _, key := range slices.Backward(head.keys) {
+		if hash := uint32(key >> 32); w.crowded[hash] {
+			seq, subject, body := head.record(key)
+			w.add(hash, string(subject), entry{seq: seq, size: int64(len(body))})
 		}
 	}
-	for _, key := range slices.Backward(head.keys) {
-		seq, subject, body := head.record(key)
-		add(string(subject), seq, int64(len(body)))
+	w.upto = min(upto, head.after)
+	return c.eachSegment(ctx, identity, w.upto, w.addSegment)
+}
+
+// add takes entries of one subject, the oldest first.
+func (w *walker) add(hash uint32, subject string, entries ...entry) {
+	for _, e := range slices.Backward(entries) {
+		if e.seq < w.first || e.seq > w.upto {
+			continue
+		}
+		if !w.search.Add(subject, surplus.Message{Seq: e.seq, Size: e.size}) {
+			delete(w.unfinished, subject)
+			return
+		}
+		w.unfinished[subject] = hash
 	}
-	upto = min(upto, head.after)
+}
+
+func (w *walker) addSegment(s *segment) (err error) {
+	hashes := maps.Keys(w.crowded)
+	if w.upto <= w.search.CleanUpto() {
+		hashes = maps.Values(w.unfinished)
+	}
+	blocks := s.blocksOf(hashes)
 	var file []byte
-	for ctx.Err() == nil {
-		s, err := c.loadSegment(identity, upto, &file)
-		if s == nil {
+	if int64(len(blocks))*blockReadCost > s.size {
+		file, err = s.readAll(&w.buffer)
+		if err != nil {
 			return err
 		}
-		if err == nil {
-			err = s.eachBlock(file, func(b *block) error {
-				for _, e := range slices.Backward(b.entries) {
-					add(b.subject, e.seq, e.size)
-				}
-				return nil
-			})
-		}
+	}
+	for _, i := range blocks {
+		b, err := s.block(i, file)
 		if err != nil {
-			c.discardDamaged(err)
-			return ErrBehind
+			return err
+		}
+		w.add(uint32(s.index[i]>>32), b.subject, b.entries...)
+	}
+	w.upto = s.after
+	return nil
+}
+
+// eachSegment calls read with the segments that begin before a position, the newest first.
+func (c *Copy) eachSegment(ctx context.Context, identity, upto uint64, read func(*segment) error) error {
+	for ctx.Err() == nil {
+		s, err := c.readSegment(identity, upto, read)
+		if s == nil {
+			return err
 		}
 		upto = s.after
 	}
 	return ctx.Err()
 }
 
-// loadSegment reads the newest segment that begins before a position into file. It returns nil if there is none.
-func (c *Copy) loadSegment(identity, seq uint64, file *[]byte) (*segment, error) {
-	c.mu.RLock()
+// readSegment calls read with the newest segment that begins before a position. It returns nil if there is none.
+func (c *Copy) readSegment(identity, seq uint64, read func(*segment) error) (*segment, error) {
+	c.mu.RLock() // keeps the file open
 	defer c.mu.RUnlock()
 	if c.contents.identity != identity || c.contents.upto < seq {
 		return nil, ErrBehind
 	}
 	for _, s := range slices.Backward(c.contents.segments) {
-		if s.after < seq {
-			*file = slices.Grow((*file)[:0], int(s.size))[:s.size]
-			_, err := s.file.ReadAt(*file, 0)
-			return s, err
+		if s.after >= seq {
+			continue
 		}
+		if err := read(s); err != nil {
+			c.discardDamaged(err)
+			return nil, ErrBehind
+		}
+		return s, nil
 	}
 	return nil, nil
 }

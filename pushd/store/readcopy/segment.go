@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"hash/crc32"
+	"iter"
 	"os"
 	"slices"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 
@@ -26,6 +28,7 @@ const (
 	footerBytes = 4*8 + 4
 	readAhead   = 8 << 10 // of a block; most need no second read
 	bucketShift = 20
+	bucketCount = 1 << (32 - bucketShift)
 )
 
 var (
@@ -51,8 +54,9 @@ type segment struct {
 	file      *os.File
 	size      int64
 	index     []uint64
-	buckets   [1<<(32-bucketShift) + 1]uint32 // where the entries with the same top bits of the hash start
+	buckets   [bucketCount + 1]uint32 // where the entries with the same top bits of the hash start
 	blocksEnd int64
+	counts    atomic.Pointer[[]uint8] // of the messages in each block; see count
 }
 
 func openSegment(path string) (*segment, error) {
@@ -104,6 +108,24 @@ func (s *segment) readAt(offset, n int64) ([]byte, error) {
 	b := make([]byte, n)
 	_, err := s.file.ReadAt(b, offset)
 	return b, err
+}
+
+// readAll reads the file into a buffer, which grows as needed.
+func (s *segment) readAll(buffer *[]byte) ([]byte, error) {
+	*buffer = slices.Grow((*buffer)[:0], int(s.size))[:s.size]
+	_, err := s.file.ReadAt(*buffer, 0)
+	return *buffer, err
+}
+
+// blocksOf returns the indexes of the blocks with one of these hashes, in the order of the file.
+func (s *segment) blocksOf(hashes iter.Seq[uint32]) (blocks []int) {
+	for hash := range hashes {
+		for i := s.search(hash); i < len(s.index) && uint32(s.index[i]>>32) == hash; i++ {
+			blocks = append(blocks, i)
+		}
+	}
+	slices.Sort(blocks)
+	return slices.Compact(blocks)
 }
 
 // find returns nil if the segment has no message of a subject.

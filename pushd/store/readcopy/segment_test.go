@@ -43,12 +43,16 @@ func texts(c *contents, subject string) (all string, err error) {
 	return all, err
 }
 
-func TestSubjectsWithOneHashStayApart(t *testing.T) {
-	var a, b string
+func subjectsWithOneHash() (a, b string) {
 	for i, seen := 0, map[uint32]string{}; a == ""; i++ {
 		b = fmt.Sprint("push.u.", i*7919)
 		a, seen[hashOf(b)] = seen[hashOf(b)], b
 	}
+	return a, b
+}
+
+func TestSubjectsWithOneHashStayApart(t *testing.T) {
+	a, b := subjectsWithOneHash()
 	c, err := contentsOf(t, batchOf(b, a, b, "push.u.x", a, b).encode())
 	if err != nil {
 		t.Fatal(err)

@@ -124,8 +124,29 @@ func NewSearch(rule, deleted Rule) *Search {
 	return &Search{rule: rule, deleted: deleted, seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, subjects: map[subjectHash]counters{}}
 }
 
-// Add takes a message that is older than all messages of its subject so far.
-func (s *Search) Add(subject string, m Message) {
+// KeepMin returns the number of messages up to which a subject has no surplus.
+func (s *Search) KeepMin() int { return int(s.rule.KeepAt(0)) }
+
+// CleanUpto returns a position. The search finds nothing for a subject that has no later message.
+func (s *Search) CleanUpto() uint64 {
+	clean := uint64(Always)
+	for _, l := range s.rule {
+		var applied uint64
+		for _, d := range s.deleted {
+			if d.Keep <= l.Keep {
+				applied = max(applied, d.Upto)
+			}
+		}
+		if applied < l.Upto {
+			clean = min(clean, applied)
+		}
+	}
+	return clean
+}
+
+// Add takes a message that is older than all messages of its subject so far. It reports whether the log can still
+// have older ones.
+func (s *Search) Add(subject string, m Message) (more bool) {
 	hash := maphash.String(s.seeds[0], subject)
 	key := subjectHash{uint32(hash), uint32(hash >> 32), uint32(maphash.String(s.seeds[1], subject))}
 	c := s.subjects[key]
@@ -135,6 +156,7 @@ func (s *Search) Add(subject string, m Message) {
 	if exists && !kept {
 		s.found = append(s.found, m)
 	}
+	return !c.deleted.Full()
 }
 
 // Result returns the surplus.
