@@ -28,9 +28,9 @@ func (e *Engine) index(dir string, onlyMissing bool) {
 	}
 }
 
-// limitCaches gives the indexes of a stream's blocks a quarter of the process's memory limit.
+// limitCaches applies the process's memory limit to the caches of the streams.
 func limitCaches(s *server.Server) error {
-	return filestore.LimitCaches(s, uint64(debug.SetMemoryLimit(-1))/4)
+	return filestore.LimitCaches(s, uint64(debug.SetMemoryLimit(-1)))
 }
 
 // keepCachesLimited follows the size of the streams and the memory limit until the engine ends.

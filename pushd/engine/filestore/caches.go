@@ -15,10 +15,10 @@ const BeforeReplay = "Starting JetStream cluster"
 // indexBytes is the size of a block's index per message, if each message has another subject.
 const indexBytes = 70
 
-// LimitCaches shortens the cache times of each open stream whose block indexes would exceed a budget, and restores them
-// for the others. A stream's newest block keeps its times, because every write needs it. Call LimitCaches when the
-// server logs BeforeReplay, and then regularly.
-func LimitCaches(s *server.Server, budget uint64) (err error) {
+// LimitCaches shortens the cache times of each open stream whose blocks would exceed a memory limit, or whose block
+// indexes a quarter of it. It restores them for the others. A stream's newest block keeps its times, because every
+// write needs it. Call LimitCaches when the server logs BeforeReplay, and then regularly.
+func LimitCaches(s *server.Server, limit uint64) (err error) {
 	if err := checkVersion(server.VERSION); err != nil {
 		return err
 	}
@@ -31,7 +31,7 @@ func LimitCaches(s *server.Server, budget uint64) (err error) {
 		var state server.StreamState
 		store.Addr().Interface().(server.StreamStore).FastState(&state)
 		config, blocks := blocksOf(store)
-		if state.Msgs*indexBytes > budget {
+		if state.Bytes > limit || state.Msgs*indexBytes > limit/4 {
 			config.CacheExpire, config.SubjectStateExpire = cacheTime, cacheTime
 		}
 		for _, block := range blocks[:max(0, len(blocks)-1)] {

@@ -117,9 +117,10 @@ func TestLimitCachesFollowsTheBudget(t *testing.T) {
 		}
 	}
 	const usual = 2 * time.Minute
+	f(8<<20, cacheTime, cacheTime, usual) // the indexes fit, but the blocks do not
 	f(math.MaxInt64, usual, usual, usual)
 	f(1000, cacheTime, cacheTime, usual)
-	f(1<<20, usual, usual, usual)
+	f(64<<20, usual, usual, usual)
 	must(t, s.DisableJetStream())
 	must(t, LimitCaches(s, 0))
 }

@@ -137,7 +137,7 @@ func (c *Cleaner) Clean(ctx context.Context) error {
 			return errInterrupted
 		}
 		rest := found.Between(max(1, c.log.Info().State.FirstSeq)-1, math.MaxInt64)
-		rest, err = c.client.DeleteSome(ctx, &info.State, rest)
+		rest, err = c.client.DeleteSome(ctx, &info.State, rest, spaceOf(info).blockInterval(c.written.Load()))
 		if err != nil {
 			return err
 		}

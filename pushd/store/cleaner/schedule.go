@@ -4,10 +4,12 @@ import (
 	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
-// A pass reads the whole read copy, and the server loads each block that has surplus. So passes are as rare as the free
-// space allows, and their cost for each written byte does not depend on the size of the store.
+// In each pass, the server loads every block that has surplus. So passes are as rare as the free space allows, and their
+// cost for each written byte does not depend on the size of the store.
 const (
 	passBytesMin = 16 << 20
 	// A store with few writes is cleaned at this average rate, in bytes per second, and at most every idleMin.
@@ -29,6 +31,14 @@ func (s space) passBytes() int64 {
 
 func (s space) isDue(written int64, sinceLast time.Duration) bool {
 	return written >= s.passBytes() || written > 0 && sinceLast >= max(idleMin, time.Duration(s.used/idleRate)*time.Second)
+}
+
+// blockInterval returns the pace of a pass. It hurries once the next pass is due.
+func (s space) blockInterval(written int64) time.Duration {
+	if written >= s.passBytes() {
+		return 0
+	}
+	return streams.BlockInterval
 }
 
 // isThreatenedBy reports whether there is twice as much surplus as timely passes leave in a store that fills up.

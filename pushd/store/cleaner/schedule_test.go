@@ -22,3 +22,10 @@ func TestPassComesBeforeTheWarning(t *testing.T) {
 	f(4096, 128, 0, true, false)
 	f(3900, 300, 0, true, true)
 }
+
+func TestPassHurriesOnceTheNextIsDue(t *testing.T) {
+	full := space{4096 << 20, 4096 << 20}
+	if early, late := full.blockInterval(127<<20), full.blockInterval(128<<20); early == 0 || late != 0 {
+		t.Errorf("a block takes %s, and %s once the next pass is due", early, late)
+	}
+}

@@ -102,7 +102,7 @@ func (op *Operator) deletePositions(ctx context.Context, info *jetstream.StreamI
 	}
 	var err error
 	for err == nil && len(messages) > 0 {
-		messages, err = op.client.DeleteSome(ctx, &info.State, messages)
+		messages, err = op.client.DeleteSome(ctx, &info.State, messages, streams.BlockInterval)
 	}
 	return len(messages) == 0
 }

@@ -1,12 +1,12 @@
 package natsformat
 
 import (
+	"bytes"
 	"context"
 	"encoding/binary"
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -58,9 +58,10 @@ type wipeRecord struct {
 
 func wipeBlocks(ctx context.Context, root, dir string, covers func(seq uint64, subject, payload []byte) bool) error {
 	files, err := os.ReadDir(dir)
+	var buffer bytes.Buffer
 	for _, f := range files {
 		if err == nil && strings.HasSuffix(f.Name(), blockSuffix) {
-			err = errors.Join(ctx.Err(), wipeBlock(root, filepath.Join(dir, f.Name()), covers))
+			err = errors.Join(ctx.Err(), wipeBlock(root, filepath.Join(dir, f.Name()), &buffer, covers))
 		}
 	}
 	if errors.Is(err, fs.ErrNotExist) && len(files) == 0 {
@@ -69,21 +70,22 @@ func wipeBlocks(ctx context.Context, root, dir string, covers func(seq uint64, s
 	return err
 }
 
-// openBlock returns no file for a block that the server has deleted.
-func openBlock(path string) (f *os.File, block []byte, err error) {
+// openBlock reads a block into a buffer. It returns no file for a block that the server has deleted.
+func openBlock(path string, buffer *bytes.Buffer) (f *os.File, block []byte, err error) {
 	if f, err = os.OpenFile(path, os.O_RDWR, 0); errors.Is(err, fs.ErrNotExist) {
 		return nil, nil, nil
 	} else if err != nil {
 		return nil, nil, err
 	}
-	if block, err = io.ReadAll(f); err != nil {
+	buffer.Reset()
+	if _, err := buffer.ReadFrom(f); err != nil {
 		return nil, nil, errors.Join(err, f.Close())
 	}
-	return f, block, nil
+	return f, buffer.Bytes(), nil
 }
 
-func wipeBlock(root, path string, covers func(seq uint64, subject, payload []byte) bool) error {
-	f, block, err := openBlock(path)
+func wipeBlock(root, path string, buffer *bytes.Buffer, covers func(seq uint64, subject, payload []byte) bool) error {
+	f, block, err := openBlock(path, buffer)
 	if f == nil {
 		return err
 	}
@@ -167,7 +169,7 @@ func (Format) FinishWipe(root string) error {
 	if err = errors.Join(err, json.Unmarshal(text, &j)); err != nil {
 		return err
 	}
-	f, block, err := openBlock(filepath.Join(root, j.Block))
+	f, block, err := openBlock(filepath.Join(root, j.Block), new(bytes.Buffer))
 	if err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
@@ -35,10 +36,16 @@ func deletionError(response *nats.Msg) error {
 // deletionsMax limits the deletions that a write may have to wait for.
 const deletionsMax = 128
 
+// BlockInterval is the usual time for the deletions in one block. Each replica keeps that block in memory for another
+// second, so a faster pace fills its heap, and makes it collect garbage without a pause.
+const BlockInterval = 50 * time.Millisecond
+
 // DeleteSome deletes the first messages of a list, and returns the others. They lie within about one block of a stream
 // with that state, because writes wait while the server loads a block. A message that is already gone is no error.
-func (c *Client) DeleteSome(ctx context.Context, state *jetstream.StreamState, messages surplus.List) (rest surplus.List, err error) {
-	blockLen := BlockBytes * state.Msgs / max(1, state.Bytes)
+// Successive calls take at least perBlock for each block.
+func (c *Client) DeleteSome(ctx context.Context, state *jetstream.StreamState, messages surplus.List, perBlock time.Duration) (rest surplus.List, err error) {
+	began := time.Now()
+	blockLen := max(1, BlockBytes*state.Msgs/max(1, state.Bytes))
 	var bodies [][]byte
 	for _, m := range messages {
 		if len(bodies) == deletionsMax || m.Seq > messages[0].Seq+blockLen {
@@ -50,5 +57,10 @@ func (c *Client) DeleteSome(ctx context.Context, state *jetstream.StreamState, m
 	if err != nil {
 		return messages, err
 	}
-	return messages[len(bodies):], nil
+	rest = messages[len(bodies):]
+	if len(rest) > 0 {
+		passed := min(blockLen, rest[0].Seq-messages[0].Seq)
+		Sleep(ctx, perBlock*time.Duration(passed)/time.Duration(blockLen)-time.Since(began))
+	}
+	return rest, nil
 }
