@@ -15,6 +15,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/cohort"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 )
 
 // The recordings come from package drills: 60 users, a drill from beginStep to endStep, and then its undoing.
@@ -232,7 +233,7 @@ func TestThreeDaysOfDailyCyclesRaiseNothing(t *testing.T) {
 	}
 	steady, r := load(t, "lull")[:beginStep], newReplay()
 	const day = int(24 * time.Hour / Step)
-	for i := range 3 * day {
+	for i := range testsize.Pick(3, 1) * day {
 		scale := math.Pow(1000, (1-math.Cos(2*math.Pi*float64(i)/float64(day)))/2)
 		node := Reading{Node: "gw-1"}
 		for _, s := range steady[i%len(steady)][0].Series {

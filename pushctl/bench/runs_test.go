@@ -16,9 +16,11 @@ import (
 
 	"go.uber.org/goleak"
 
-	"github.com/pushfleet/pushfleet/internal/swarm"
-	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/urfave/cli/v2"
+
+	"github.com/pushfleet/pushfleet/internal/swarm"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
+	"github.com/pushfleet/pushfleet/pushctl/app"
 )
 
 // asFloor makes the test program the bare server.
@@ -194,7 +196,7 @@ func TestFloorTakesTurns(t *testing.T) {
 	t.Parallel()
 	var text bytes.Buffer
 	r, err := runFloor(t.Context(), &Out{Progress: &text}, newFakeNode(t).target(t), Floor{Clients: clients(20),
-		Rates: []float64{500}, Size: 200, Cast: 256, Rounds: 4, Phase: 150 * time.Millisecond})
+		Rates: []float64{500}, Size: 200, Cast: 256, Rounds: testsize.Pick(4, 2), Phase: 150 * time.Millisecond})
 	if err != nil {
 		t.Fatal(err)
 	}

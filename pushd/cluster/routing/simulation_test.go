@@ -221,7 +221,7 @@ func TestRecordsDoNotGrowWithTheFleet(t *testing.T) {
 
 // Without pacing, every join makes every pair of nodes exchange several records.
 func TestManyJoinsAreCollected(t *testing.T) {
-	size := 100
+	size := testsize.Pick(100, 40)
 	w := newWorld(t, 1, 2)
 	for len(w.nodes) < size {
 		w.add()
