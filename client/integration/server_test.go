@@ -151,6 +151,22 @@ func TestTokensOfANode(t *testing.T) {
 	}
 }
 
+// awaitStoreRead waits until a node has read all stored messages. Until then, it takes the rest for newer than each
+// login, and delivers them despite acknowledgements.
+func awaitStoreRead(t *testing.T, n *testnode.Node) {
+	var arrived atomic.Bool
+	witness := client.New("http://"+n.Client()+"/connect?user=witness&group=last", client.Options{OnMessage: func(context.Context, client.Message) error {
+		arrived.Store(true)
+		return nil
+	}})
+	run(t, witness)
+	until(t, "the connection", func() bool { return witness.ID() != "" })
+	if _, err := n.API.Send(t.Context(), pushdapi.Send{Group: "last", Class: "stored", Data: []byte("0")}); err != nil {
+		t.Fatal(err)
+	}
+	until(t, "the last message", arrived.Load)
+}
+
 func TestStoredMessagesDoNotComeAgain(t *testing.T) {
 	n := testnode.Start(t, func(c *testnode.Config) { c.Fleet.Inbox = 1 })
 	store := func(data string) {
@@ -176,6 +192,7 @@ func TestStoredMessagesDoNotComeAgain(t *testing.T) {
 	}
 	store("1")
 	store("2")
+	awaitStoreRead(t, n)
 	take("1", "2")
 	store("3")
 	take("3")
