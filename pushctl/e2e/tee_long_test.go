@@ -47,7 +47,7 @@ func TestTeeHandicapIsFound(t *testing.T) {
 	})
 }
 
-// TestTeeOnTheDemo repeats the experiments of docs/ten-minutes.md, and an experiment without a change, on nodes
+// TestTeeOnTheDemo repeats two experiments with a harmful change, and one without a change, on nodes
 // with the traffic of "make run".
 func TestTeeOnTheDemo(t *testing.T) {
 	// Each experiment starts shadows of its own, and five experiments at once overload two processors.

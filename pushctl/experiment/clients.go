@@ -73,7 +73,7 @@ func cause(control, tried *drive.Counts, controlNode, triedNode *pushdapi.Stats)
 	case controlNode.Service == nil || triedNode.Service == nil:
 		return ""
 	}
-	before, after := &controlNode.Service.Totals, &triedNode.Service.Totals
+	before, after := serviceOf(controlNode), serviceOf(triedNode)
 	reason, most := "", uint64(0)
 	for name, n := range after.LostBy {
 		if exceeds(before.LostBy[name], n) && n-before.LostBy[name] > most {

@@ -1,10 +1,12 @@
 package experiment
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
@@ -41,7 +43,7 @@ func readingOf(s *pushdapi.Stats, at float64) reading {
 	}
 	r.lost = r.dropped
 	if s.Service != nil {
-		r.lost = float64(s.Service.Totals.Lost())
+		r.lost = float64(serviceOf(s).Lost())
 		r.measured = true
 	}
 	if len(s.SilentLoop) > 0 { // sums that lack a loop are none
@@ -49,6 +51,22 @@ func readingOf(s *pushdapi.Stats, at float64) reading {
 		r.delivered, r.dropped, r.writes, r.wouldWait, r.queued = math.NaN(), math.NaN(), math.NaN(), math.NaN(), math.NaN()
 	}
 	return r
+}
+
+// serviceOf returns a node's measure of service, plus the messages that were dropped from the queues of silent clients.
+// The copy of a slow client reads in rare bursts, so a shadow takes it for silent, and would count none of its losses.
+func serviceOf(s *pushdapi.Stats) *pushdapi.ServiceTotals {
+	totals := s.Service.Totals
+	totals.LostBy = map[string]uint64{}
+	maps.Copy(totals.LostBy, s.Service.Totals.LostBy)
+	for _, why := range []push.DropReason{push.DropOverflow, push.DropTTL, push.DropMemory, push.DropDisconnect} {
+		reason := why.String()
+		dropped := s.DroppedBy[reason]
+		uncounted := dropped - min(dropped, totals.LostBy[reason])
+		totals.LostBy[reason] += uncounted
+		totals.Owed += uncounted
+	}
+	return &totals
 }
 
 // likeMeasures makes sides comparable if one runs an older build: all then use PSS instead of their own memory, or

@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushctl/experiment/drive"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/verdict"
 )
 
@@ -28,4 +29,14 @@ func TestMemoryIsTheProcesssOwn(t *testing.T) {
 	f(own, own, 20, 20)
 	f(own, older, 50, 40)
 	f(older, older, 40, 40)
+}
+
+func TestDropsOfSilentClientsAreLosses(t *testing.T) {
+	control := pushdapi.Stats{Service: &pushdapi.Service{}}
+	tried := pushdapi.Stats{Service: &pushdapi.Service{}, DroppedBy: map[string]uint64{"overflow": 150, "closed": 40, "coalesced": 9}}
+	tried.Service.Totals = pushdapi.ServiceTotals{Owed: 3, LostBy: map[string]uint64{"overflow": 1, pushdapi.LostInGap: 2}}
+	lost, why := readingOf(&tried, 1).lost, cause(&drive.Counts{}, &drive.Counts{}, &control, &tried)
+	if lost != 152 || why != "their queues overflow" {
+		t.Errorf("%g messages are lost, because %q", lost, why)
+	}
 }
