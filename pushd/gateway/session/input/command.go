@@ -131,7 +131,7 @@ func (s *commands) execute(slot uint32, c *conn.Conn, cmd *protocol.Command, los
 		return "login", err
 	case protocol.CmdAck:
 		if cmd.Pos != "" {
-			return "bad_field", s.positions.Stored().Acks().AckPos(slot, c, cmd.Pos)
+			return s.ackPosition(slot, c, cmd)
 		}
 		s.positions.Stored().Acks().Ack(slot, cmd.Seq)
 	case protocol.CmdUp:
@@ -180,4 +180,15 @@ func (s *commands) up(slot uint32, c *conn.Conn, cmd *protocol.Command) (code st
 		}
 	}
 	return s.uplink.Send(users, h.String(), cmd.Data, cmd.Ref)
+}
+
+func (s *commands) ackPosition(slot uint32, c *conn.Conn, cmd *protocol.Command) (code string, err error) {
+	err = s.positions.Stored().Acks().AckPos(slot, c, cmd.Pos)
+	switch {
+	case !errors.Is(err, position.ErrAckAhead):
+		return "bad_field", err
+	case len(cmd.Ref) == 0: // the client has asked for no confirmation
+		return "", nil
+	}
+	return "busy", err
 }

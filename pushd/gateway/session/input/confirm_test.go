@@ -99,3 +99,19 @@ func TestResponsesKeepTheOrderOfCommands(t *testing.T) {
 	holdMax = time.Millisecond
 	f("silent store", 1, "error", func(*sessiontest.Rig, func(error), func(error)) {})
 }
+
+// unreadInbox knows the follows, but answers no read.
+type unreadInbox struct{ sessiontest.LateStore }
+
+func (*unreadInbox) Read(store.Ask) bool { return true }
+
+func TestAckOfAnEarlierConnectionIsNotConfirmedBeforeTheStoreIsRead(t *testing.T) {
+	in := &unreadInbox{sessiontest.LateStore{Open: true, Acks: map[string]uint64{}}}
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox = in })
+	c := r.WS("user=u&resume=1")
+	c.Say(fmt.Sprintf(`{"type":"ack","pos":%q}`, sessiontest.PositionOf("u", 100)))
+	c.Say(fmt.Sprintf(`{"type":"ack","pos":%q,"ref":2}`, sessiontest.PositionOf("u", 100)))
+	if response := c.ExpectType("error"); response.Str("code") != "busy" || response.Num("ref") != 2 {
+		t.Errorf("got %v, want busy for the ack with a ref", response)
+	}
+}

@@ -1,6 +1,7 @@
 package position
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
@@ -42,7 +43,10 @@ func (a *Acks) Ack(slot uint32, seq uint32) {
 	}
 }
 
-// AckPos acknowledges the stored messages up to a position.
+// ErrAckAhead means that only a part of a position was acknowledged. The position comes from an earlier connection.
+var ErrAckAhead = errors.New("this connection has not read the store up to that position yet: send the ack again")
+
+// AckPos acknowledges the stored messages up to a position, as far as the connection has been sent them.
 func (a *Acks) AckPos(slot uint32, c *conn.Conn, pos string) error {
 	p, ok := wire.ParsePos(pos)
 	b := a.table.sole(slot, c)
@@ -52,14 +56,23 @@ func (a *Acks) AckPos(slot uint32, c *conn.Conn, pos string) error {
 	if b != nil && p.Foreign(wire.OwnerOf(b.user)) {
 		return fmt.Errorf("position %.40q belongs to another user; send the pos field of a frame received on this connection", pos)
 	}
-	if b != nil && p.Stored > 0 {
+	if b == nil {
+		return nil
+	}
+	if p.Stored > 0 {
 		a.ackUser(slot, b, min(p.Stored, b.At))
 	}
-	if g := a.table.box(slot, toGroups); b != nil && g != nil && g.Known && p.Groups > 0 {
+	g := a.table.box(slot, toGroups)
+	if g != nil && g.Known && p.Groups > 0 {
 		a.ackGroups(slot, g, min(p.Groups, g.At))
+	}
+	if b.hasYetToReach(p.Stored) || g != nil && g.hasYetToReach(p.Groups) {
+		return ErrAckAhead
 	}
 	return nil
 }
+
+func (b *mailbox) hasYetToReach(seq uint64) bool { return seq > 0 && b.Behind() && !b.Has(seq) }
 
 // ackUser sends a user's acknowledgement to the store.
 func (a *Acks) ackUser(slot uint32, b *mailbox, seq uint64) {
