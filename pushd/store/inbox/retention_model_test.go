@@ -103,6 +103,10 @@ func (m *retentionModel) set(values map[string]string) {
 	}
 }
 
+func (m *retentionModel) clean() {
+	m.nodes[0].Await("a pass", func() bool { return m.nodes[0].Cleaner.Clean(m.t.Context()) == nil })
+}
+
 // crash continues from the files as they are while the server runs, and interrupts the cleaner.
 func (m *retentionModel) crash() {
 	for _, x := range m.nodes {
@@ -225,20 +229,38 @@ func (m *retentionModel) expire() {
 
 func TestRetentionModel(t *testing.T) { testRetentionModel(t, 1, 1, false) }
 
-func testRetentionModel(t *testing.T, seed uint64, rounds int, expire bool) {
+// The server does not record what it deletes for the size of the store. Under a higher limit, a crash brings it back.
+func TestMessagesThatACrashBringsBackHideNoLoss(t *testing.T) {
+	m := newRetentionModel(t, 1)
+	m.must(m.nodes[0].Store("quiet", "", "the log begins here again").Err)
+	m.write(200, m.limit())
+	m.clean()
+	m.set(map[string]string{"inbox.messages_max": "300", "inbox.bytes_max": "1MiB"})
+	m.write(400, m.limit())
+	m.set(map[string]string{"inbox.messages_max": "400", "inbox.bytes_max": "8MiB"})
+	m.crash()
+	m.checkAll()
+}
+
+func newRetentionModel(t *testing.T, seed uint64) *retentionModel {
 	t.Parallel()
 	m := &retentionModel{t: t, random: rand.New(rand.NewPCG(seed, 0)), server: inboxtest.NewServer(t), registry: knob.NewRegistry(), copyDir: filepath.Join(t.TempDir(), "copy")}
 	m.knobs = streams.NewKnobs(m.registry)
 	m.set(map[string]string{"inbox.trim_max": "1000000", "inbox.timeout": "30s", "inbox.messages_max": "10", "inbox.bytes_max": "2MiB"})
 	m.open()
 	m.start = m.state().LastSeq
+	return m
+}
+
+func testRetentionModel(t *testing.T, seed uint64, rounds int, expire bool) {
+	m := newRetentionModel(t, seed)
 	limits := func(messages, userBytes, age, bytes string) func() {
 		return func() {
 			m.set(map[string]string{"inbox.messages_max": messages, "inbox.user_bytes_max": userBytes, "inbox.age_max": age, "inbox.bytes_max": bytes})
 		}
 	}
 	cleanAndCrash := func() {
-		m.nodes[0].Await("a pass", func() bool { return m.nodes[0].Cleaner.Clean(t.Context()) == nil })
+		m.clean()
 		m.crash()
 	}
 	events := []func(){m.crash, cleanAndCrash, m.restore,

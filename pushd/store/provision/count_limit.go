@@ -25,6 +25,9 @@ const (
 	backstop = 200_000
 	// forever in streams.MetaBefore makes earlier releases report a gap for every backlog above the limit.
 	forever = 1 << 63
+	// blockPositionsMax is more than a block of the log holds. After a crash, the server can bring back the messages that
+	// it has deleted from the front of its first block, so their limits must be kept.
+	blockPositionsMax = 1 << 20
 )
 
 // CountLimit is how many messages the store keeps of one user or group. Its JSON is the value of streams.MetaCount.
@@ -84,7 +87,7 @@ func (l CountLimit) ServerRule() surplus.Rule {
 // changedTo returns the limit after a change in a stream with this state.
 func (l CountLimit) changedTo(limit int64, info *jetstream.StreamInfo) CountLimit {
 	l.Raised = slices.DeleteFunc(slices.Clone(l.Raised), func(old surplus.Limit) bool {
-		return int64(old.Keep) > limit || old.Upto < info.State.FirstSeq
+		return int64(old.Keep) > limit || old.Upto+blockPositionsMax < info.State.FirstSeq
 	})
 	switch {
 	case limit < l.Current:

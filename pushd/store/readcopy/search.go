@@ -69,7 +69,7 @@ func (c *Copy) walk(ctx context.Context, identity, upto uint64, search *surplus.
 	if err != nil {
 		return err
 	}
-	w.crowded = crowdedHashes(counted, &head, search.KeepMin())
+	w.crowded = crowdedHashes(counted, &head, search.KeepMin(have.first))
 	for _, key := range slices.Backward(head.keys) {
 		if hash := uint32(key >> 32); w.crowded[hash] {
 			seq, subject, body := head.record(key)

@@ -124,8 +124,8 @@ func NewSearch(rule, deleted Rule) *Search {
 	return &Search{rule: rule, deleted: deleted, seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, subjects: map[subjectHash]counters{}}
 }
 
-// KeepMin returns the number of messages up to which a subject has no surplus.
-func (s *Search) KeepMin() int { return int(s.rule.KeepAt(0)) }
+// KeepMin returns the number of messages up to which a subject has no surplus, in a log that begins at first.
+func (s *Search) KeepMin(first uint64) int { return int(s.rule.KeepAt(first)) }
 
 // CleanUpto returns a position. The search finds nothing for a subject that has no later message.
 func (s *Search) CleanUpto() uint64 {
