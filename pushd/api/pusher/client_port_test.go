@@ -189,5 +189,6 @@ func TestDrainDoesNotWaitForBackEnds(t *testing.T) {
 		t.Fatalf("%+v, %v", drain, err)
 	}
 	c.exchange(requestText("GET /ready", "", ""), "503 not ready\n")
+	c = dialHTTP(t, r.Client(), 0) // a node that is not ready closes after each response
 	c.exchange(requestText("POST /v1/send", "shop", nativeNews), "200 *")
 }
