@@ -56,6 +56,12 @@ func (b *batch) drop(covers func(seq uint64, subject []byte) bool) {
 	}
 }
 
+// startAfter removes the positions up to after from a batch that nobody reads yet.
+func (b *batch) startAfter(after uint64) {
+	b.after = after
+	b.drop(func(seq uint64, _ []byte) bool { return seq <= after })
+}
+
 func (b *batch) record(key uint64) (seq uint64, subject, body []byte) {
 	r := b.records[uint32(key):]
 	subject = r[recordHead:][:le.Uint16(r[8:])]

@@ -109,9 +109,32 @@ func (b *builder) step(ctx context.Context) (again bool, err error) {
 	if missingUpto <= b.contents.upto {
 		return false, nil
 	}
-	next, err := b.scan(ctx, b.contents.upto, missingUpto)
-	if err != nil || len(next.records) < b.config.SegmentBytes && next.after == b.contents.end() && b.tail.prepend(next) {
+	return b.copyFromLog(ctx, missingUpto)
+}
+
+// copyFromLog copies the next messages up to a position.
+func (b *builder) copyFromLog(ctx context.Context, upto uint64) (again bool, err error) {
+	next, err := b.scan(ctx, b.contents.upto, upto)
+	if err != nil {
 		return false, err
+	}
+	info, err := b.client.LeaderInfo(ctx, streams.Messages)
+	if err != nil {
+		return false, err
+	}
+	b.tail.suspect(info.State.LastSeq)
+	b.dropErased(next)
+
+	// The scan may have missed what the log has deleted from its front. A crash can bring those messages back, so a
+	// segment must not claim their positions.
+	b.expire(info)
+	if next.upto <= b.contents.upto {
+		return true, nil
+	}
+	next.startAfter(b.contents.upto)
+
+	if len(next.records) < b.config.SegmentBytes && next.after == b.contents.end() && b.tail.prepend(next) {
+		return false, nil
 	}
 	return true, b.write(next)
 }
@@ -158,10 +181,10 @@ func (b *builder) validate(ctx context.Context, info *jetstream.StreamInfo) (err
 // expire follows the log's limits on age and size.
 func (b *builder) expire(info *jetstream.StreamInfo) {
 	next := b.contents
-	if info.State.FirstSeq <= next.first {
+	if info.State.FirstSeq <= min(next.first, next.upto+1) {
 		return
 	}
-	next.first = info.State.FirstSeq
+	next.first = max(next.first, info.State.FirstSeq)
 	if head, _ := b.tail.head(next.upto); head.upto < next.first { // otherwise the tail would be read again at each poll
 		next.upto = max(next.upto, next.first-1)
 	}
@@ -218,11 +241,5 @@ func (c *Copy) scan(ctx context.Context, after, upto uint64) (*batch, error) {
 		}
 		b.upto = upto
 	}
-	info, err := c.client.LeaderInfo(ctx, streams.Messages)
-	if err != nil {
-		return nil, err
-	}
-	c.tail.suspect(info.State.LastSeq)
-	c.dropErased(b)
 	return b, nil
 }

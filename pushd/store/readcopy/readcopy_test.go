@@ -5,6 +5,7 @@ package readcopy_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io/fs"
 	"math/rand/v2"
@@ -12,6 +13,7 @@ import (
 	"path/filepath"
 	"reflect"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -197,6 +199,19 @@ func (w *world) restart(meanwhile func()) {
 	w.open()
 }
 
+// whileStopped restarts the server and the readers. The node with the copy stays closed.
+func (w *world) whileStopped(change func() error) {
+	for _, x := range []*inboxtest.Node{w.node, w.gateway, w.plain} {
+		x.Close()
+	}
+	w.server.Stop()
+	if err := change(); err != nil {
+		w.t.Fatal(err)
+	}
+	w.server.Start()
+	w.openReaders()
+}
+
 func (w *world) damage() {
 	paths := w.segments()
 	path := paths[w.random.IntN(len(paths))]
@@ -353,28 +368,46 @@ func TestCopyOfAnotherHistoryIsNotUsed(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
 	w.write(300)
-	whileStopped := func(change func() error) {
-		for _, x := range []*inboxtest.Node{w.node, w.gateway, w.plain} {
-			x.Close()
-		}
-		w.server.Stop()
-		if err := change(); err != nil {
-			t.Fatal(err)
-		}
-		w.server.Start()
-		w.openReaders()
-	}
 	older := t.TempDir()
-	whileStopped(func() error { return os.CopyFS(older, os.DirFS(w.server.Dir)) })
+	w.whileStopped(func() error { return os.CopyFS(older, os.DirFS(w.server.Dir)) })
 	w.open()
 	w.write(600)
 	w.awaitCopy()
-	whileStopped(func() error { w.server.Dir = older; return nil })
+	w.whileStopped(func() error { w.server.Dir = older; return nil })
 	w.node = w.plain
 	w.write(900)
 	w.open()
 	w.awaitCopy()
 	w.compare("another history")
+}
+
+// The server does not record what it deletes for the size of the store, so a crash can bring the front of the log back.
+func TestCopyGetsAFrontThatReturns(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, 1, "inbox.messages_max", "1000")
+	w.write(600)
+	w.awaitCopy()
+	state := w.plain.Log.Info().State
+	withFront := t.TempDir()
+	w.whileStopped(func() error { return errors.Join(os.CopyFS(withFront, os.DirFS(w.server.Dir)), os.RemoveAll(w.dir)) })
+
+	deleteFront := sync.OnceFunc(func() {
+		if err := w.plain.Client.Purge(t.Context(), streams.Messages, "", state.FirstSeq+200); err != nil {
+			t.Error(err)
+		}
+	})
+	w.node = inboxtest.OpenWith(t, w.server, func(c *inboxtest.Config) {
+		c.Copy = readcopy.Config{Dir: w.dir, SegmentBytes: segmentBytes, Disk: func(string) (int64, int64) {
+			deleteFront() // the copy has chosen where to begin, and has not read the log yet
+			return diskBytes, diskBytes
+		}}
+	}, w.knobs...)
+	w.awaitCopy()
+
+	w.whileStopped(func() error { w.server.Dir = withFront; return nil })
+	w.open()
+	w.awaitCopy()
+	w.compare("the front has returned")
 }
 
 // The node has not got the first message of a user, and not yet the newer ones that have displaced it.
