@@ -227,13 +227,18 @@ func (f *fleet) trouble(prom server, names []string, change func(...string), alo
 	}
 }
 
-// lockOut admits only some users of an application. Five more keep trying, each from an address of its own.
+// lockOut admits only some users of an application. Five more keep trying.
 func (f *fleet) lockOut(node, app string, admitted int) {
 	f.ctlOf(node, "knob", "set", "app."+app+".conns_max", strconv.Itoa(admitted), "--why", "test")
+	f.keepConnecting(node, app, admitted+5)
+}
+
+// keepConnecting starts up to 254 users of an application, each with an address of its own. They retry every second.
+func (f *fleet) keepConnecting(node, app string, count int) {
 	ctx := f.t.Context()
 	var users sync.WaitGroup
 	f.t.Cleanup(users.Wait)
-	for i := range admitted + 5 {
+	for i := range count {
 		dialer := net.Dialer{LocalAddr: &net.TCPAddr{IP: net.IPv4(127, 0, 9, byte(1+i))}}
 		user := http.Client{Transport: &http.Transport{DialContext: dialer.DialContext, DisableKeepAlives: true}}
 		url := fmt.Sprintf("http://%s/connect?user=%s:u%d", client(node), app, i)

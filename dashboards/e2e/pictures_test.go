@@ -38,7 +38,7 @@ func TestPictures(t *testing.T) {
 	f := newFleet(t)
 	for _, n := range []string{"a", "b", "c"} {
 		links := []string{"--fleet", fmt.Sprintf("127.0.0.1:%d", port(n)+5)} // the first spare port is the client port of b
-		f.node(n, slices.Concat(following(), links, f.encrypted(n), []string{"--inbox", "3", "--knob", "inbox.bytes_max=64MB", "--knob", "inbox.messages_max=1000", "--app", "shop", "--app", "chat"})...)
+		f.node(n, slices.Concat(following(), links, f.encrypted(n), []string{"--inbox", "3", "--knob", "inbox.bytes_max=64MB", "--knob", "inbox.messages_max=1000", "--app", "shop", "--app", "chat", "--app", "game"})...)
 		f.handshakes(n)
 	}
 	f.node("s", "--shadow", "--keeper", "off")
@@ -48,13 +48,16 @@ func TestPictures(t *testing.T) {
 	begin := time.After(picturesAfter)
 	for i, n := range []string{"a", "b", "c"} {
 		f.load(n, "soak", "--conns", []string{"12000", "8000", "10000"}[i], "--ramp", "600/s", "--rate", []string{"300/s", "200/s", "240/s"}[i],
-			"--proto", "ws,sse=15%,stream=10%", "--profile", "fast,churn=1%", "--churn", "60s", "--for", "10m",
+			"--proto", "ws,sse=15%,stream=10%", "--profile", "fast,churn=1%,stalled=3%", "--churn", "60s", "--for", "10m",
 			"--allow-loss", "--allow-invalid")
 	}
 	f.applications()
 	f.experiment("a", "s")
 	<-begin
 	f.life(time.After(picturesFor))
+	if n, _ := prom.samples(t, "pushd_impact_users > 0", time.Minute); n == 0 {
+		t.Error("the pictures show no incident")
+	}
 	for _, p := range f.nodes { // rendering needs the processors
 		p.Kill()
 	}
@@ -118,14 +121,18 @@ func shrink(file string) error {
 	return os.WriteFile(file, out.Bytes(), 0o644)
 }
 
-// life changes knobs and the keepers' leader, and then starts the incident. It returns at the end.
+// life changes knobs and the keepers' leader, and then gives one node slow clients and locks users out. It returns at the end.
 func (f *fleet) life(end <-chan time.Time) {
 	events := []func(){
 		func() {
 			f.ctl("knob", "set", "heartbeat.ws.interval", "20s", "--plan", "1,all", "--soak", "30s", "--no-wait", "--why", "picture")
 		},
 		func() { f.ctl("keeper", "transfer") },
-		func() { f.stall("b") },
+		func() {
+			f.slowDown("b")
+			f.ctl("knob", "set", "app.game.conns_max", "100", "--now", "--all", "--why", "picture")
+			f.keepConnecting("b", "game", 250)
+		},
 	}
 	tick := time.NewTicker(picturesFor / time.Duration(len(events)+2)) // the incident fills the last two fifths
 	defer tick.Stop()
@@ -170,8 +177,9 @@ func (f *fleet) applications() {
 	}
 }
 
-// stall connects clients to a node that stop reading. Their queues fill, and then drop messages.
-func (f *fleet) stall(node string) {
+// slowDown connects clients to a node that read too slowly. Their queues fill, and then drop messages.
+func (f *fleet) slowDown(node string) {
 	f.ctl("knob", "set", "queue.bytes_max", "24KiB", "--on", "node="+node, "--why", "picture")
-	f.load(node, "soak", "--conns", "2400", "--profile", "stalled", "--rate", "1000/s", "--size", "9000", "--for", "2m", "--allow-loss", "--allow-invalid")
+	f.load(node, "soak", "--conns", "200", "--profile", "slow", "--slow-bytes", "20000", "--rate", "1000/s", "--size", "9000", "--for", "2m",
+		"--allow-loss", "--allow-invalid")
 }

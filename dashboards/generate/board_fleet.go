@@ -13,9 +13,9 @@ func fleetBoard() *board {
 	const ready, total = `(sum(pushd_ready$S) or vector(0))`, `count(up$S and on (job) last_over_time(pushd_build_info$G[1h]))`
 	const requests = `sum by (kind) (rate(pushd_requests_total$S[$__rate_interval]))`
 	const refused = `sum by (kind) (rate(pushd_requests_failed_total$S[$__rate_interval]))`
-	b.add(8, statHeight, figure("Served users", look{unit: "short", about: "Connected users who get their messages in time. A user on several nodes counts on each."}, `sum(pushd_served_users$S)`))
-	b.add(8, statHeight, figure("Unserved users", look{unit: "short", about: aboutUnserved}, `sum(pushd_unserved_users$S)`))
-	b.add(8, statHeight, figure("Silent users", look{unit: "short", about: aboutSilent}, `sum(pushd_silent_users$S)`))
+	b.add(8, statHeight, figure("Connected users: served", look{unit: "short", about: "Connected users who get their messages in time. A user on several nodes counts on each."}, `sum(pushd_served_users$S)`))
+	b.add(8, statHeight, figure("Connected users: unserved", look{unit: "short", about: aboutUnserved}, `sum(pushd_unserved_users$S)`))
+	b.add(8, statHeight, figure("Connected users: silent", look{unit: "short", about: aboutSilent}, `sum(pushd_silent_users$S)`))
 	b.add(12, height, graph("Affected users", look{problem: true, allClear: "no incident", unit: "short", soft: 1, about: "By application, as in pushctl status, which also names the likely cause."}, affected("pushd_impact_users")))
 	b.add(12, height, graph("Affected share of users or messages", look{problem: true, allClear: "no incident", unit: "percentunit", soft: 0.25, about: "By application. An incident is critical from 25 %."}, affected("pushd_impact_ratio")))
 	b.add(12, height, graph("Success rates", look{unit: "percentunit", percent: true, about: "Includes retries, and is 100 % without requests. pushctl status shows each application and its top error."},
