@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"maps"
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -24,9 +25,6 @@ import (
 )
 
 const (
-	// loweredWait is how long the surplus of a lower limit stays. A node that has not polled that limit yet would
-	// report no gap for it.
-	loweredWait = 4 * streams.PollInterval
 	// copyWait is how long a pass waits for the read copy before it reads the log.
 	copyWait = time.Minute
 	// recordOverhead is about what the log stores beside a message's subject and data.
@@ -83,7 +81,7 @@ func (c *Cleaner) Problem() string {
 // Run cleans whenever this node leads, until ctx is done. Only a node with a replica may call it.
 func (c *Cleaner) Run(ctx context.Context) {
 	var lastPass time.Time
-	var lastLimit int64 // 0 if a pass is owed
+	var lastRule surplus.Rule // nil if a pass is owed
 	for {
 		select {
 		case <-ctx.Done():
@@ -94,22 +92,23 @@ func (c *Cleaner) Run(ctx context.Context) {
 		limit := provision.CountLimitOf(info)
 		c.leading.Store(limit.ByNodes && c.leads(info))
 		if !c.leading.Load() {
-			lastLimit = 0
+			lastRule = nil
 			c.written.Store(0)
 			continue
 		}
-		if limit.Current == lastLimit && !spaceOf(info).isDue(c.written.Load(), time.Since(lastPass)) {
+		rule := limit.CleaningRule(info.TimeStamp)
+		if slices.Equal(rule, lastRule) && !spaceOf(info).isDue(c.written.Load(), time.Since(lastPass)) {
 			continue
 		}
 		if err := c.Clean(ctx); err != nil {
 			c.client.Log.Debug("inbox: the deletion of surplus messages is postponed", "err", err)
-			lastLimit = 0
+			lastRule = nil
 			c.percent.Store(100)
 			streams.Sleep(ctx, streams.RetryDelay)
 			continue
 		}
 		lastPass = time.Now()
-		lastLimit = limit.Current
+		lastRule = rule
 	}
 }
 
@@ -125,7 +124,8 @@ func (c *Cleaner) Clean(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	found, err := c.search(ctx, info, upto)
+	rule := provision.CountLimitOf(info).CleaningRule(info.TimeStamp)
+	found, err := c.search(ctx, info, rule, upto)
 	if err != nil {
 		return err
 	}
@@ -144,7 +144,7 @@ func (c *Cleaner) Clean(ctx context.Context) error {
 		c.found.Add(-found[:len(found)-len(rest)].Bytes())
 		found = rest
 	}
-	return c.announce(readcopy.CleanedOf(info, upto))
+	return c.announce(readcopy.CleanedOf(info, rule.Until(upto)))
 }
 
 // checkLog returns the leader's state, if the log may be cleaned up to a position. The limit in that state is newer than
@@ -162,18 +162,15 @@ func (c *Cleaner) checkLog(ctx context.Context, upto uint64) (*jetstream.StreamI
 	if common < upto || !c.log.Ready() || !limit.ByNodes || streams.PauseOf(info) != nil {
 		return nil, errInterrupted
 	}
-	if info.TimeStamp.Sub(limit.LoweredAt).Abs() < loweredWait {
-		return nil, errors.New("some nodes may not know the lower limit yet")
-	}
 	return info, nil
 }
 
-func (c *Cleaner) search(ctx context.Context, info *jetstream.StreamInfo, upto uint64) (surplus.List, error) {
+func (c *Cleaner) search(ctx context.Context, info *jetstream.StreamInfo, rule surplus.Rule, upto uint64) (surplus.List, error) {
 	for began := time.Now(); time.Since(began) < copyWait; streams.Sleep(ctx, streams.RetryDelay/10) {
 		if time.Since(began) > streams.PollInterval {
 			c.percent.Store(100)
 		}
-		found, err := c.copy.Surplus(ctx, info, upto, true)
+		found, err := c.copy.Surplus(ctx, info, rule, upto, true)
 		if errors.Is(err, readcopy.ErrNoCopy) {
 			break
 		}
@@ -181,5 +178,5 @@ func (c *Cleaner) search(ctx context.Context, info *jetstream.StreamInfo, upto u
 			return found, err
 		}
 	}
-	return ScanSurplus(ctx, c.client, info, upto)
+	return ScanSurplus(ctx, c.client, info, rule, upto)
 }

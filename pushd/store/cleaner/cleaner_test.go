@@ -63,6 +63,21 @@ func TestThreeReplicasAreCleaned(t *testing.T) {
 	x.Await("the newest messages", func() bool { return slices.Equal(inboxtest.Texts(x.Fetch("busy", 0)), []string{"298", "299"}) })
 }
 
+func TestCleaningContinuesWhileALowerLimitSpreads(t *testing.T) {
+	t.Parallel()
+	s := inboxtest.NewServer(t)
+	x := inboxtest.Open(t, s, "inbox.messages_max", "5")
+	x.Fill(30, busy)
+	x.Await("the nodes to apply the limit", func() bool { return provision.CountLimitOf(x.Log.Info()).ByNodes })
+	x.Close()
+	x = inboxtest.OpenWith(t, s, func(c *inboxtest.Config) { c.Copy.Dir = filepath.Join(t.TempDir(), "copy") }, "inbox.messages_max", "2", "inbox.trim_max", "10")
+	x.Await("the lower limit", func() bool { return provision.CountLimitOf(x.Log.Info()).Current == 2 })
+	if err := x.Cleaner.Clean(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	awaitStored(x, 3) // by a later pass, although nothing is written
+}
+
 // No node has a read copy here, so none cleans. One message beyond the limit stays as evidence of the loss,
 // and only a backup has it.
 func TestSurplusIsIgnoredUntilItIsDeleted(t *testing.T) {

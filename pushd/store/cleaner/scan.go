@@ -6,7 +6,6 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/pushfleet/pushfleet/pushd/store/provision"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 	"github.com/pushfleet/pushfleet/pushd/store/surplus"
 )
@@ -16,7 +15,7 @@ const scanPositions = 1 << 17
 
 // ScanSurplus is readcopy.Copy.Surplus for a node without a copy. It reads the headers of the whole log. It ignores
 // the messages of an unfinished restore, which must not displace their originals.
-func ScanSurplus(ctx context.Context, client *streams.Client, info *jetstream.StreamInfo, upto uint64) (surplus.List, error) {
+func ScanSurplus(ctx context.Context, client *streams.Client, info *jetstream.StreamInfo, rule surplus.Rule, upto uint64) (surplus.List, error) {
 	type header struct {
 		subject string
 		surplus.Message
@@ -25,7 +24,7 @@ func ScanSurplus(ctx context.Context, client *streams.Client, info *jetstream.St
 	if err != nil {
 		return nil, err
 	}
-	search := surplus.NewSearch(provision.CountLimitOf(info).Rule(), nil)
+	search := surplus.NewSearch(rule, nil)
 	restoredUpto := streams.RestoredOf(info).Upto
 	for _, start := range slices.Backward(starts) {
 		var headers []header

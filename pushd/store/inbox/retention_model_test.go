@@ -18,6 +18,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/inboxtest"
 	"github.com/pushfleet/pushfleet/pushd/store/maintenance"
+	"github.com/pushfleet/pushfleet/pushd/store/provision"
 	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
@@ -104,6 +105,11 @@ func (m *retentionModel) set(values map[string]string) {
 }
 
 func (m *retentionModel) clean() {
+	m.nodes[0].Await("the current limit to apply to passes", func() bool {
+		info := m.nodes[0].Log.Info()
+		limit := provision.CountLimitOf(info)
+		return slices.Equal(limit.CleaningRule(info.TimeStamp), limit.Rule())
+	})
 	m.nodes[0].Await("a pass", func() bool { return m.nodes[0].Cleaner.Clean(m.t.Context()) == nil })
 }
 

@@ -93,15 +93,16 @@ func (op *Operator) Backup(ctx context.Context, w io.Writer) error {
 
 // surplusOf returns the messages beyond inbox.messages_max that a log with this state may still have.
 func (op *Operator) surplusOf(ctx context.Context, info *jetstream.StreamInfo) (surplus.List, error) {
-	if !provision.CountLimitOf(info).ByNodes {
+	limit := provision.CountLimitOf(info)
+	if !limit.ByNodes {
 		return nil, nil
 	}
 	if op.config.Copy != nil && streams.PauseOf(info) == nil {
-		if found, err := op.config.Copy.Surplus(ctx, info, info.State.LastSeq, false); err == nil {
+		if found, err := op.config.Copy.Surplus(ctx, info, limit.Rule(), info.State.LastSeq, false); err == nil {
 			return found, nil
 		}
 	}
-	return cleaner.ScanSurplus(ctx, op.client, info, info.State.LastSeq)
+	return cleaner.ScanSurplus(ctx, op.client, info, limit.Rule(), info.State.LastSeq)
 }
 
 // scanSide calls each with the records of a side stream and their users or keys.

@@ -28,6 +28,8 @@ const (
 	// blockPositionsMax is more than a block of the log holds. After a crash, the server can bring back the messages that
 	// it has deleted from the front of its first block, so their limits must be kept.
 	blockPositionsMax = 1 << 20
+	// loweredWait is the time in which all nodes poll a lower limit.
+	loweredWait = 4 * streams.PollInterval
 )
 
 // CountLimit is how many messages the store keeps of one user or group. Its JSON is the value of streams.MetaCount.
@@ -38,9 +40,10 @@ type CountLimit struct {
 	Upto    uint64 `json:"upto"`   // the last message that was stored under an earlier limit
 
 	// Only with ByNodes.
-	Raised    surplus.Rule `json:"raised,omitempty"`    // earlier, lower limits, whose surplus stays surplus
-	Inherited surplus.Rule `json:"inherited,omitempty"` // what the server had applied when the nodes took over
-	LoweredAt time.Time    `json:"lowered_at,omitzero"` // by the server's clock
+	Raised      surplus.Rule `json:"raised,omitempty"`       // earlier, lower limits, whose surplus stays surplus
+	Inherited   surplus.Rule `json:"inherited,omitempty"`    // what the server had applied when the nodes took over
+	LoweredAt   time.Time    `json:"lowered_at,omitzero"`    // by the server's clock
+	LoweredFrom int64        `json:"lowered_from,omitempty"` // the highest limit that a node may have applied at that time
 }
 
 // CountLimitOf reads the limit from the state of the message stream.
@@ -76,6 +79,19 @@ func (l CountLimit) DeliveryRule() surplus.Rule {
 	return rule
 }
 
+// CleaningRule returns the rule whose surplus may be deleted at a time of the server's clock. The surplus of a lower
+// limit stays for a moment, because a node that has not polled that limit yet would report no gap for it.
+func (l CountLimit) CleaningRule(now time.Time) surplus.Rule {
+	if l.isJustLowered(now) {
+		return surplus.Rule{{Keep: int32(max(l.Current, l.LoweredFrom) + 1), Upto: surplus.Always}}
+	}
+	return l.Rule()
+}
+
+func (l CountLimit) isJustLowered(now time.Time) bool {
+	return now.Sub(l.LoweredAt).Abs() < loweredWait
+}
+
 // ServerRule returns the rule whose surplus the server has deleted by itself.
 func (l CountLimit) ServerRule() surplus.Rule {
 	if !l.ByNodes {
@@ -91,6 +107,10 @@ func (l CountLimit) changedTo(limit int64, info *jetstream.StreamInfo) CountLimi
 	})
 	switch {
 	case limit < l.Current:
+		if !l.isJustLowered(info.TimeStamp) {
+			l.LoweredFrom = 0
+		}
+		l.LoweredFrom = max(l.LoweredFrom, l.Current)
 		l.LoweredAt = info.TimeStamp
 	case limit > l.Current:
 		l.Before = min(l.Before, l.Current)

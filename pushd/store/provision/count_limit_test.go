@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -27,7 +28,7 @@ type simulatedPass struct {
 }
 
 func (s *simulatedStore) beginPass() simulatedPass {
-	rule := CountLimitOf(&s.info).Rule()
+	rule := CountLimitOf(&s.info).CleaningRule(s.info.TimeStamp)
 	search := surplus.NewSearch(rule, s.cleaned)
 	for subject, positions := range s.copied {
 		for _, seq := range slices.Backward(positions) {
@@ -52,6 +53,7 @@ func (s *simulatedStore) advance(p *simulatedPass, random *rand.Rand) {
 
 func (s *simulatedStore) step(random *rand.Rand) {
 	subject, pass := fmt.Sprint(random.IntN(1+random.IntN(4))), &s.passes[random.IntN(2)]
+	s.info.TimeStamp = s.info.TimeStamp.Add(loweredWait / 20)
 	switch n := random.IntN(20); {
 	case n < 8:
 		s.info.State.LastSeq++
@@ -87,6 +89,7 @@ func TestCleaningNeverChangesWhatIsKept(t *testing.T) {
 				}
 			}
 		}
+		s.info.TimeStamp = s.info.TimeStamp.Add(loweredWait)
 		for pass := s.beginPass(); len(pass.left) > 0; {
 			s.advance(&pass, random)
 		}
@@ -94,4 +97,23 @@ func TestCleaningNeverChangesWhatIsKept(t *testing.T) {
 			t.Fatalf("seed %d: a complete pass leaves %v, want %v", seed, s.log, s.model)
 		}
 	}
+}
+
+func TestCleaningKeepsWhatARecentLimitKeeps(t *testing.T) {
+	info := jetstream.StreamInfo{TimeStamp: time.Unix(1e9, 0), State: jetstream.StreamState{LastSeq: 1}}
+	info.Config = CountLimit{ByNodes: true, Current: 100}.appliedTo(info.Config)
+	f := func(later time.Duration, limit int64, wantKept int32) {
+		t.Helper()
+		info.TimeStamp = info.TimeStamp.Add(later)
+		info.Config = CountLimitOf(&info).changedTo(limit, &info).appliedTo(info.Config)
+		if kept := CountLimitOf(&info).CleaningRule(info.TimeStamp).KeepAt(1); kept != wantKept {
+			t.Errorf("with the limit %d, a pass keeps %d messages, want %d", limit, kept, wantKept)
+		}
+	}
+	f(0, 50, 101)
+	f(time.Second, 10, 101)
+	f(time.Second, 20, 101)
+	f(loweredWait, 20, 11)
+	f(0, 5, 21)
+	f(loweredWait, 5, 6)
 }

@@ -47,9 +47,9 @@ type Cleaned struct {
 	Rule     surplus.Rule `json:"rule"`
 }
 
-// CleanedOf returns the Cleaned for a log that has lost all its surplus up to a position.
-func CleanedOf(info *jetstream.StreamInfo, upto uint64) Cleaned {
-	return Cleaned{identityOf(info), provision.CountLimitOf(info).Rule().Until(upto)}
+// CleanedOf returns the Cleaned for a log that has lost the surplus of a rule.
+func CleanedOf(info *jetstream.StreamInfo, rule surplus.Rule) Cleaned {
+	return Cleaned{identityOf(info), rule}
 }
 
 // NoteCleaned lets the copy drop the messages that the cleaner has deleted. It does not wait.

@@ -8,7 +8,6 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/pushfleet/pushfleet/pushd/store/provision"
 	"github.com/pushfleet/pushfleet/pushd/store/surplus"
 )
 
@@ -21,9 +20,9 @@ var ErrBehind = errors.New("the read copy is behind the log")
 // ErrNoCopy means that the node has no replica, or cannot write its copy.
 var ErrNoCopy = errors.New("this node has no read copy")
 
-// Surplus returns the messages that are beyond inbox.messages_max in the log up to a position. With skipCleaned, it
+// Surplus returns the messages that a rule does not keep in the log up to a position. With skipCleaned, it
 // omits those that are known to be deleted.
-func (c *Copy) Surplus(ctx context.Context, info *jetstream.StreamInfo, upto uint64, skipCleaned bool) (surplus.List, error) {
+func (c *Copy) Surplus(ctx context.Context, info *jetstream.StreamInfo, rule surplus.Rule, upto uint64, skipCleaned bool) (surplus.List, error) {
 	if c.config.Dir == "" || c.failing.Load() {
 		return nil, ErrNoCopy
 	}
@@ -31,7 +30,7 @@ func (c *Copy) Surplus(ctx context.Context, info *jetstream.StreamInfo, upto uin
 	if skipCleaned {
 		deleted = c.deletedRule(info)
 	}
-	search := surplus.NewSearch(provision.CountLimitOf(info).Rule(), deleted)
+	search := surplus.NewSearch(rule, deleted)
 	if err := c.walk(ctx, identityOf(info), upto, search); err != nil {
 		c.Wake()
 		return nil, err
