@@ -1,6 +1,6 @@
 // Package cleaner deletes the messages that are beyond inbox.messages_max, by position and in the order of the log.
 //
-// Readers skip these messages anyway, so cleaning only frees space. The node of the stream's leader does it. A pass
+// Readers skip these messages anyway, so cleaning only frees space. One store node does it. A pass
 // needs no state from an earlier one, can stop anywhere, and can overlap with the pass of another node.
 package cleaner
 
@@ -40,10 +40,10 @@ type Cleaner struct {
 	copy   *readcopy.Copy
 	wake   chan struct{}
 
-	written atomic.Int64 // bytes that no pass has searched
-	found   atomic.Int64 // bytes of surplus that a pass has found, and not deleted yet
-	percent atomic.Int64 // the surplus that the last search found, relative to the bytes written before it; 100 while passes are held up
-	leading atomic.Bool
+	written  atomic.Int64 // bytes that no pass has searched
+	found    atomic.Int64 // bytes of surplus that a pass has found, and not deleted yet
+	percent  atomic.Int64 // the surplus that the last search found, relative to the bytes written before it; 100 while passes are held up
+	inCharge atomic.Bool
 }
 
 // New returns a Cleaner.
@@ -62,7 +62,7 @@ func (c *Cleaner) Wake() {
 // NoteMessage counts a new message of the log, so that a burst need not wait for the next poll.
 func (c *Cleaner) NoteMessage(size int) {
 	written := c.written.Add(int64(size + recordOverhead))
-	if c.leading.Load() && written >= spaceOf(c.log.Info()).passBytes() {
+	if c.inCharge.Load() && written >= spaceOf(c.log.Info()).passBytes() {
 		c.Wake()
 	}
 }
@@ -71,14 +71,14 @@ func (c *Cleaner) NoteMessage(size int) {
 func (c *Cleaner) Problem() string {
 	s := spaceOf(c.log.Info())
 	estimate := min(s.used, c.found.Load()+c.written.Load()/100*c.percent.Load())
-	if !c.leading.Load() || !s.isThreatenedBy(estimate) {
+	if !c.inCharge.Load() || !s.isThreatenedBy(estimate) {
 		return ""
 	}
 	return fmt.Sprintf("up to %s of messages beyond inbox.messages_max are not deleted yet, and push out other users' messages once the store is full: "+
 		"store fewer messages for the busiest users and groups, or raise inbox.bytes_max", units.Bytes(estimate))
 }
 
-// Run cleans whenever this node leads, until ctx is done. Only a node with a replica may call it.
+// Run cleans whenever this node is in charge, until ctx is done. Only a node with a replica may call it.
 func (c *Cleaner) Run(ctx context.Context) {
 	var lastPass time.Time
 	var lastRule surplus.Rule // nil if a pass is owed
@@ -90,8 +90,8 @@ func (c *Cleaner) Run(ctx context.Context) {
 		}
 		info := c.log.Info()
 		limit := provision.CountLimitOf(info)
-		c.leading.Store(limit.ByNodes && c.leads(info))
-		if !c.leading.Load() {
+		c.inCharge.Store(limit.ByNodes && c.isInCharge(ctx, info))
+		if !c.inCharge.Load() {
 			lastRule = nil
 			c.written.Store(0)
 			continue
@@ -110,10 +110,6 @@ func (c *Cleaner) Run(ctx context.Context) {
 		lastPass = time.Now()
 		lastRule = rule
 	}
-}
-
-func (c *Cleaner) leads(info *jetstream.StreamInfo) bool {
-	return info.Config.Replicas <= 1 || info.Cluster != nil && info.Cluster.Leader == c.client.Conn.ConnectedServerName()
 }
 
 // Clean makes one pass over the messages that the node has read.

@@ -53,12 +53,24 @@ func TestBusyUserDoesNotPushOutAQuietOne(t *testing.T) {
 	}
 }
 
+// Only the first replica has a node with a cleaner, as during a rollback, and it does not lead.
 func TestThreeReplicasAreCleaned(t *testing.T) {
 	t.Parallel()
-	s, _, _ := inboxtest.NewReplicas(t, 8<<30, 8<<30, 8<<30)
-	x := inboxtest.OpenWith(t, s, func(c *inboxtest.Config) { c.Streams.Replicas = 3 }, "inbox.messages_max", "2", "inbox.timeout", "30s")
+	s, replicas, _ := inboxtest.NewReplicas(t, 8<<30, 8<<30, 8<<30)
+	knobs := []string{"inbox.messages_max", "2", "inbox.timeout", "30s"}
+	x := inboxtest.OpenWith(t, s, func(c *inboxtest.Config) { c.Streams.Replicas = 3 }, knobs...)
+	x.Await("the nodes to apply the limit", func() bool { return provision.CountLimitOf(x.Log.Info()).ByNodes })
 	x.Fill(300, busy)
-	x.Await("a pass", func() bool { return x.Cleaner.Clean(t.Context()) == nil })
+	x.Close()
+	x.Await("another leader", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), streams.RequestTimeout)
+		defer cancel()
+		return replicas[0].StepDown(ctx) == nil
+	})
+	x = inboxtest.OpenWith(t, s, func(c *inboxtest.Config) {
+		c.Streams.Replicas = 3
+		c.Copy.Dir = filepath.Join(t.TempDir(), "copy")
+	}, knobs...)
 	awaitStored(x, 3)
 	x.Await("the newest messages", func() bool { return slices.Equal(inboxtest.Texts(x.Fetch("busy", 0)), []string{"298", "299"}) })
 }

@@ -3,10 +3,12 @@ package cleaner
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"sync"
 	"sync/atomic"
 
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
@@ -62,6 +64,33 @@ func (c *Cleaner) AllApplyCount(ctx context.Context, nodes []string) bool {
 	}
 	requests.Wait()
 	return !silent.Load()
+}
+
+// isInCharge reports whether this node cleans. That is the task of the leader's node. If that node has no cleaner, as
+// during a rollback, it falls to the first replica by name that has one.
+func (c *Cleaner) isInCharge(ctx context.Context, info *jetstream.StreamInfo) bool {
+	if info.Config.Replicas <= 1 {
+		return true
+	}
+	if !streams.HasLeader(info) {
+		return false
+	}
+	state := streams.StateOf(info, 0)
+	candidates := []string{state.Leader}
+	for _, replica := range state.Replicas {
+		candidates = append(candidates, replica.Node)
+	}
+	ctx, cancel := context.WithTimeout(ctx, streams.RetryDelay)
+	defer cancel()
+	for _, node := range candidates {
+		if node == c.client.Conn.ConnectedServerName() {
+			return true
+		}
+		if _, err := c.client.Conn.RequestWithContext(ctx, appliesSubject(node), nil); !errors.Is(err, nats.ErrNoResponders) {
+			break
+		}
+	}
+	return false
 }
 
 func (c *Cleaner) announce(cleaned readcopy.Cleaned) error {
