@@ -26,7 +26,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 		Messages: r.Int(knob.Spec{Name: "inbox.messages_max", Unit: "messages", Risk: knob.Medium,
 			Help: `Maximum number of stored messages per user or group. This setting applies to the whole fleet. Beyond this limit, the oldest message is deleted. A client that had not received it is notified with a "gap" frame.`}, 100, 1, 100_000),
 		Each: r.Bytes(knob.Spec{Name: "inbox.user_bytes_max", Risk: knob.Medium,
-			Help: `Maximum total size of the stored messages per user or group. Beyond this limit, the oldest are dropped. A client that had not received them is notified with a "gap" frame.`}, 8<<20, 1<<10, 1<<32),
+			Help: `Maximum total size of the stored messages per user or group. Beyond this limit, the oldest are skipped. A client that had not received them is notified with a "gap" frame.`}, 8<<20, 1<<10, 1<<32),
 		Age: r.Duration(knob.Spec{Name: "inbox.age_max", Risk: knob.Medium,
 			Help: "How long a stored message is kept. This setting applies to the whole fleet."}, 72*time.Hour, time.Minute, 365*24*time.Hour),
 		Bytes: r.Bytes(knob.Spec{Name: "inbox.bytes_max", Risk: knob.High,
