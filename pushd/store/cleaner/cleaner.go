@@ -140,7 +140,8 @@ func (c *Cleaner) Clean(ctx context.Context) error {
 		c.found.Add(-found[:len(found)-len(rest)].Bytes())
 		found = rest
 	}
-	return c.announce(readcopy.CleanedOf(info, rule.Until(upto)))
+	first := max(info.State.FirstSeq, c.log.Info().State.FirstSeq)
+	return c.announce(readcopy.CleanedOf(info, rule.Until(upto), first))
 }
 
 // checkLog returns the leader's state, if the log may be cleaned up to a position. The limit in that state is newer than

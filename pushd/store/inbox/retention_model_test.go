@@ -248,6 +248,20 @@ func TestMessagesThatACrashBringsBackHideNoLoss(t *testing.T) {
 	m.checkAll()
 }
 
+func TestSurplusThatACrashBringsBackIsDeleted(t *testing.T) {
+	m := newRetentionModel(t, 1)
+	m.set(map[string]string{"inbox.messages_max": "300", "inbox.bytes_max": "1MiB"})
+	m.write(600, m.limit())
+	m.set(map[string]string{"inbox.messages_max": "20", "inbox.bytes_max": "8MiB"})
+	m.clean()
+	m.checkAll()
+	m.crash()
+	m.clean()
+	if stored, most := m.state().Msgs, len(m.users)*(m.limit()+1); int(stored) > most {
+		t.Errorf("the log has %d messages, want at most %d", stored, most)
+	}
+}
+
 func newRetentionModel(t *testing.T, seed uint64) *retentionModel {
 	t.Parallel()
 	m := &retentionModel{t: t, random: rand.New(rand.NewPCG(seed, 0)), server: inboxtest.NewServer(t), registry: knob.NewRegistry(), copyDir: filepath.Join(t.TempDir(), "copy")}

@@ -34,7 +34,7 @@ func (b *builder) isWasteful(info *jetstream.StreamInfo) bool {
 // deletedRule returns a rule whose surplus the log no longer has.
 func (c *Copy) deletedRule(info *jetstream.StreamInfo) surplus.Rule {
 	rule := provision.CountLimitOf(info).ServerRule()
-	if cleaned := c.cleaned.Load(); cleaned != nil && cleaned.Identity == identityOf(info) {
+	if cleaned := c.cleaned.Load(); cleaned != nil && cleaned.Identity == identityOf(info) && cleaned.First <= info.State.FirstSeq {
 		rule = append(rule, cleaned.Rule...)
 	}
 	return rule
@@ -45,11 +45,12 @@ func (c *Copy) deletedRule(info *jetstream.StreamInfo) surplus.Rule {
 type Cleaned struct {
 	Identity uint64       `json:"identity"`
 	Rule     surplus.Rule `json:"rule"`
+	First    uint64       `json:"first"` // earlier messages were not cleaned, and a crash can bring them back
 }
 
-// CleanedOf returns the Cleaned for a log that has lost the surplus of a rule.
-func CleanedOf(info *jetstream.StreamInfo, rule surplus.Rule) Cleaned {
-	return Cleaned{identityOf(info), rule}
+// CleanedOf returns the Cleaned for a log that has lost the surplus of a rule from a position on.
+func CleanedOf(info *jetstream.StreamInfo, rule surplus.Rule, first uint64) Cleaned {
+	return Cleaned{identityOf(info), rule, first}
 }
 
 // NoteCleaned lets the copy drop the messages that the cleaner has deleted. It does not wait.
