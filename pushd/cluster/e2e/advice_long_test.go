@@ -67,7 +67,7 @@ func TestAdviceForDeadHosts(t *testing.T) {
 // TestAdviceForABlockedRemoval interrupts a removal, whose successor then dies.
 func TestAdviceForABlockedRemoval(t *testing.T) {
 	j, spares := withSpares(t, "n4", "n5")
-	said, err := j.disturbRemoval("n3", "is copying", func(pushctl *os.Process) {
+	said, err := j.disturbRemoval("n3", "is starting its keeper", func(pushctl *os.Process) {
 		j.powerOff(spares[0])
 		_ = pushctl.Kill() // the check below fails without it
 	})
