@@ -17,13 +17,14 @@ const (
 	V040          = "7759d291" // release 0.4.0
 	V050          = "7085f0d5" // release 0.5.0
 	V060          = "674eebc7" // release 0.6.0
+	V070          = "10fe4d2c" // release 0.7.0
 )
 
 // Latest is the last release.
-const Latest = V060
+const Latest = V070
 
 // All returns the commits of the releases, oldest first.
-func All() []string { return []string{V010, V020, V030, V040, V050, V060} }
+func All() []string { return []string{V010, V020, V030, V040, V050, V060, V070} }
 
 // Older returns the releases before the last one, which only the long tier compares with.
 func Older() []string { return All()[:len(All())-1] }

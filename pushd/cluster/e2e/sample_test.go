@@ -42,6 +42,11 @@ func sampleOf060() sample {
 	return sample{testrelease.V060, "Q7KCTFHGNFOY6FJRQENQ4UB43Z", "lzsec5bflfc0241p-0-1798796769541334", time.Date(2028, 1, 1, 0, 0, 0, 0, time.UTC)}
 }
 
+// This sample also has a read copy of the store.
+func sampleOf070() sample {
+	return sample{testrelease.V070, "7F2IMSQBWL6FZT2KCOVIWMGZ4K", "g4ozvp6j5yc0241p-0-1798860473286351", time.Date(2028, 1, 2, 0, 0, 0, 0, time.UTC)}
+}
+
 func (s sample) file(name string) string {
 	return "../../../internal/compat/testdata/" + s.commit + "/" + name
 }
@@ -52,11 +57,15 @@ func TestHostOfRelease050Opens(t *testing.T) { openSample(t, sampleOf050()) }
 
 func TestHostOfRelease060Opens(t *testing.T) { openSample(t, sampleOf060()) }
 
+func TestHostOfRelease070Opens(t *testing.T) { openSample(t, sampleOf070()) }
+
 func TestBackupOfRelease040Restores(t *testing.T) { restoreSample(t, sampleOf040()) }
 
 func TestBackupOfRelease050Restores(t *testing.T) { restoreSample(t, sampleOf050()) }
 
 func TestBackupOfRelease060Restores(t *testing.T) { restoreSample(t, sampleOf060()) }
+
+func TestBackupOfRelease070Restores(t *testing.T) { restoreSample(t, sampleOf070()) }
 
 // unpackSample puts the sample's files where its configuration expects them.
 func unpackSample(t *testing.T, s sample) {

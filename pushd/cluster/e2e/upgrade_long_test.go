@@ -8,6 +8,10 @@ import (
 	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
 )
 
+func TestUpgradeFromRelease060(t *testing.T) {
+	rollFleet(t, testrelease.V060, []int{0, 1, 0, 0, 2})
+}
+
 func TestUpgradeFromRelease050(t *testing.T) {
 	rollFleet(t, testrelease.V050, []int{0, 1, 0, 0, 2})
 }
