@@ -1,6 +1,7 @@
 package service
 
 import (
+	"math"
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -32,6 +33,8 @@ const (
 	// countEveryMS is how often a lasting harm counts as a failure. It is shorter than a step of the node's history.
 	countEveryMS = 4000
 
+	waitedUnitMS = 100
+
 	roundMS  = 500     // least time between the starts of two rounds of Sweep
 	sweepMax = 1 << 14 // connections that one call of Sweep visits
 )
@@ -55,6 +58,7 @@ type Unserved struct {
 type entry struct {
 	slot, user uint32
 	heldAt     uint32 // publish time of a message that waits before the queue; 0 for none
+	waited     uint16 // see SetWaited; in waitedUnitMS
 	app        uint8
 	reason     [harms]uint8 // index of Unserved.reasons, plus 1; 0 without that harm
 	since      [harms]uint32
@@ -132,6 +136,14 @@ func (u *Unserved) Delivered(slot uint32, timely bool, now uint32) {
 		e.heldAt = 0
 	}
 }
+
+// SetWaited records the age at which the latest message of a connection in the set was written to its socket.
+func (u *Unserved) SetWaited(slot, ageMS uint32) {
+	u.entry(slot).waited = uint16(min(ageMS/waitedUnitMS, math.MaxUint16))
+}
+
+// Waited returns the value of SetWaited, rounded down.
+func (u *Unserved) Waited(slot uint32) uint32 { return uint32(u.entry(slot).waited) * waitedUnitMS }
 
 // endOlderThan ends the losses and delays whose latest failure has that age.
 func (e *entry) endOlderThan(ageMS, now uint32) {

@@ -31,10 +31,11 @@ type Columns struct {
 	Drops  []uint32 // messages dropped since it opened
 	RTT    []uint32 // smoothed round-trip time in µs, 0 if not sampled
 
-	Sockets     []atomic.Uint64 // see SetUnacked
-	lateSockets atomic.Int32    // entries of Sockets that are not zero
-	SilentSince []uint32        // see SetSilent
-	silent      atomic.Int32    // entries of SilentSince that are not zero
+	Sockets      []atomic.Uint64 // see SetUnacked
+	SocketWaited []uint32        // likewise
+	lateSockets  atomic.Int32    // entries of Sockets that are not zero
+	SilentSince  []uint32        // see SetSilent
+	silent       atomic.Int32    // entries of SilentSince that are not zero
 
 	Win     []decay.Windows
 	Keys    []decay.Keys

@@ -11,11 +11,12 @@ import (
 // Unacked describes the bytes in a socket that the peer has not acknowledged. It is zero unless the oldest of them
 // has waited for a second.
 type Unacked struct {
-	Bytes uint32
-	AgeMS uint32 // of the oldest byte, at least
+	Bytes    uint32
+	AgeMS    uint32 // time since the oldest byte was written, at least
+	WaitedMS uint32 // the age of its message at that write
 }
 
-// Seconds returns the age.
+// Seconds returns the time that the oldest byte has spent in the socket.
 func (u Unacked) Seconds() float64 { return float64(u.AgeMS) / 1000 }
 
 // SetUnacked stores the state of a socket. It writes only changes, so that the column takes no memory while all
@@ -31,6 +32,7 @@ func (c *Columns) SetUnacked(slot uint32, u Unacked) {
 		c.lateSockets.Add(-1)
 	}
 	c.Sockets[slot].Store(uint64(u.Bytes)<<32 | uint64(u.AgeMS))
+	atomic.StoreUint32(&c.SocketWaited[slot], u.WaitedMS)
 }
 
 // Unacked returns the value of SetUnacked.
@@ -39,19 +41,40 @@ func (c *Columns) Unacked(slot uint32) Unacked {
 		return Unacked{}
 	}
 	packed := c.Sockets[slot].Load()
-	return Unacked{Bytes: uint32(packed >> 32), AgeMS: uint32(packed)}
+	return Unacked{Bytes: uint32(packed >> 32), AgeMS: uint32(packed), WaitedMS: atomic.LoadUint32(&c.SocketWaited[slot])}
 }
 
 // Late is a client that is now reading the data written at Since (ms clock), judging by its answers to pings.
-type Late struct{ Slot, Since uint32 }
+// That data was published at Published.
+type Late struct{ Slot, Since, Published uint32 }
+
+// late returns the entry of Late for a slot.
+func (src *Source) late(slot uint32) (l Late, found bool) {
+	i, found := slices.BinarySearchFunc(src.Late, slot, func(l Late, slot uint32) int { return cmp.Compare(l.Slot, slot) })
+	if !found {
+		return l, false
+	}
+	return src.Late[i], true
+}
 
 // ReadsLate returns the seconds by which a client reads late, or 0. now is the ms clock.
 func (src *Source) ReadsLate(slot, now uint32) float64 {
-	i, found := slices.BinarySearchFunc(src.Late, slot, func(l Late, slot uint32) int { return cmp.Compare(l.Slot, slot) })
+	l, found := src.late(slot)
 	if !found {
 		return 0
 	}
-	return float64(msclock.Since(now, src.Late[i].Since)) / 1000
+	return float64(msclock.Since(now, l.Since)) / 1000
+}
+
+// UnreadAgeMS returns the age of the oldest message that was written to a late client, and that the client has not
+// read. It is 0 for a client that is not late. now is the ms clock.
+func (src *Source) UnreadAgeMS(slot, now uint32) uint32 {
+	unacked := src.Cols.Unacked(slot)
+	age := unacked.WaitedMS + unacked.AgeMS
+	if l, found := src.late(slot); found {
+		age = max(age, msclock.Since(now, l.Published))
+	}
+	return age
 }
 
 // EachLate calls f once for each connection that reads late or acknowledges late.

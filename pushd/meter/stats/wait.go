@@ -14,12 +14,15 @@ const waitLeast = 0.001
 // Wait returns the age in seconds at which a connection gets its messages now, wherever they wait: in the fleet, before
 // the queue, in the queue or in the socket. It is 0 if nothing is queued and the messages are on time. i is the index
 // of a window, and now the ms clock.
+//
+// Each candidate is the age of one message. A sum of the delays would be too high, because the queue and the socket
+// hold different messages, which wait at the same time.
 func (src *Source) Wait(slot uint32, i int, now uint32) float64 {
 	c := src.Cols
-	wait := max(src.ReadsLate(slot, now), c.Unacked(slot).Seconds())
+	wait := float64(src.UnreadAgeMS(slot, now)) / 1000
 	queued := atomic.LoadUint32(&c.Queued[slot]) > 0
 	if queued {
-		wait += max(waitLeast, src.oldestSeconds(slot, now))
+		wait = max(wait, waitLeast, src.oldestSeconds(slot, now))
 	}
 	if win := c.window(slot); win != 0 && c.Win[win-1].Recent(i, now) {
 		wait = max(wait, c.Service[win-1].LatestAge(i))

@@ -33,7 +33,7 @@ type Records struct {
 	Totals stats.Totals // each part adds to its own counters
 	Ledger service.Ledger
 
-	// Behind returns by how much a client reads late, or 0. It must be set before the loop runs.
+	// Behind returns the age of the messages that a late client is reading, or 0. It must be set before the loop runs.
 	Behind func(slot uint32) time.Duration
 	// Ping asks a client for a sign of life. It must also be set before the loop runs.
 	Ping func(push.Handle)
@@ -160,7 +160,7 @@ func (r *Records) mapColumns(n int64) error {
 	r.Cols = &stats.Columns{Loop: r.Loop.Index, Node: r.node.Node,
 		Ident: column(), Queued: column(), QBytes: column(), Drops: column(), RTT: column(), Owner: column(), WinOf: column(),
 		Sockets: slab.Take[atomic.Uint64](m, n), Win: slab.Take[decay.Windows](m, n), Keys: slab.Take[decay.Keys](m, n),
-		Service: slab.Take[decay.Service](m, n), SilentSince: column()}
+		Service: slab.Take[decay.Service](m, n), SilentSince: column(), SocketWaited: column()}
 	return nil
 }
 

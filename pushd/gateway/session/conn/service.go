@@ -34,8 +34,9 @@ func (r *Records) Discard(slot uint32, c *Conn) {
 	r.Queues.Discard(&c.Queue, slot, push.DropClosed)
 }
 
-// Delivered returns the age at which a client gets a message that has just been written. The message has waited for
-// transit on its way to this node, for earlier before the connection began, and for local since then.
+// Delivered returns the age that counts for a message that has just been written: its own, or that of the messages
+// that the client is still reading. The message has waited for transit on its way to this node, for earlier before
+// the connection began, and for local since then.
 func (r *Records) Delivered(slot uint32, c *Conn, transit, earlier, local time.Duration) (age time.Duration) {
 	age = transit + local
 	if earlier > 0 {
@@ -57,10 +58,19 @@ func (r *Records) Delivered(slot uint32, c *Conn, transit, earlier, local time.D
 		r.Fail(slot, c, service.Delayed, pushdapi.DelayTransit)
 	}
 	if c.Is(flagUnserved) {
-		age += r.Behind(slot)
+		r.unserved.SetWaited(slot, uint32(age.Milliseconds()))
+		age = max(age, r.Behind(slot))
 		r.unserved.Delivered(slot, age <= pushdapi.Timely, r.NowMS)
 	}
 	return age
+}
+
+// WaitedMS returns the age at which the latest message of a connection was written. It is 0 if the client is served.
+func (r *Records) WaitedMS(slot uint32) uint32 {
+	if !r.conns[slot].Is(flagUnserved) {
+		return 0
+	}
+	return r.unserved.Waited(slot)
 }
 
 // Dropped counts a message that a connection's queue has dropped.

@@ -1,6 +1,7 @@
 package heartbeat
 
 import (
+	"cmp"
 	"math"
 	"slices"
 	"sync/atomic"
@@ -27,10 +28,35 @@ const (
 
 // lateReaders tracks the clients that answer pings late.
 type lateReaders struct {
-	late       []uint32 // slots
-	lateAt     uint32   // ms clock of the last check
-	busyCursor uint32   // of the search for clients to ping
+	late       []lateReader
+	lateAt     uint32 // ms clock of the last check
+	busyCursor uint32 // of the search for clients to ping
 	latePage   atomic.Pointer[[]stats.Late]
+}
+
+// lateReader remembers how long the messages before a client's pings had waited when they were written.
+type lateReader struct {
+	slot           uint32
+	pingedAt       uint32 // of the open ping at the last update, or 0
+	openWaitedMS   uint32 // for that ping
+	answerWaitedMS uint32 // for the last ping that was answered
+}
+
+// update returns the age of the messages that the client is reading. waitedMS is the age at which its latest message
+// was written, which may have been after the ping.
+func (r *lateReader) update(s *state, waitedMS, now uint32) (ageMS uint32) {
+	if s.pingedAt != r.pingedAt {
+		if r.pingedAt != 0 {
+			r.answerWaitedMS = r.openWaitedMS
+		}
+		r.pingedAt = s.pingedAt
+		r.openWaitedMS = waitedMS - min(waitedMS, now-s.pingedAt)
+	}
+	ageMS = r.answerWaitedMS + uint32(s.pongDelay)*pongDelayUnit
+	if s.pingedAt != 0 {
+		ageMS = max(ageMS, r.openWaitedMS+now-s.pingedAt)
+	}
+	return ageMS
 }
 
 // sendPing sends a ping, unless something is in its way; then what waits tells more.
@@ -117,8 +143,8 @@ func (h *Heartbeat) Unanswered(slot uint32, c *conn.Conn) {
 	if c.Silent() { // absent clients must leave room for the slow ones
 		limit /= 2
 	}
-	if len(h.late) < limit && !slices.Contains(h.late, slot) && h.readsLate(slot, c) {
-		h.late = append(h.late, slot)
+	if len(h.late) < limit && !slices.ContainsFunc(h.late, func(r lateReader) bool { return r.slot == slot }) && h.readsLate(slot, c) {
+		h.late = append(h.late, lateReader{slot: slot})
 	}
 }
 
@@ -129,11 +155,11 @@ func (h *Heartbeat) countUnanswered(slot uint32) {
 	}
 }
 
-// Behind returns by how much a client reads late, judging by its socket and its answers to pings. It is 0 for a client
-// that is less than a second late.
+// Behind returns the age of the messages that a client is reading, judging by its socket and its answers to pings. It
+// is 0 for a client that is less than a second late.
 func (h *Heartbeat) Behind(slot uint32) time.Duration {
 	src := stats.Source{Cols: h.conns.Cols, Late: h.Late()}
-	late := max(src.Cols.Unacked(slot).AgeMS, uint32(1000*src.ReadsLate(slot, h.conns.NowMS)))
+	late := src.UnreadAgeMS(slot, h.conns.NowMS)
 	if h.states[slot].pingedAt != 0 {
 		late = max(late, h.LateBy(slot))
 	}
@@ -153,20 +179,18 @@ func (h *Heartbeat) publishLate() {
 		h.latePage.Store(nil)
 		return
 	}
-	slices.Sort(h.late)
-	page := make([]stats.Late, 0, len(h.late))
-	h.late = slices.DeleteFunc(h.late, func(slot uint32) bool {
-		c := h.conns.Conn(slot)
-		if !h.readsLate(slot, c) {
-			return true
-		}
+	slices.SortFunc(h.late, func(a, b lateReader) int { return cmp.Compare(a.slot, b.slot) })
+	h.late = slices.DeleteFunc(h.late, func(r lateReader) bool { return !h.readsLate(r.slot, h.conns.Conn(r.slot)) })
+	page := make([]stats.Late, len(h.late))
+	for i := range h.late {
+		slot, now := h.late[i].slot, h.conns.NowMS
 		h.countUnanswered(slot)
-		page = append(page, stats.Late{Slot: slot, Since: h.conns.NowMS - h.LateBy(slot)})
+		age := h.late[i].update(&h.states[slot], h.conns.WaitedMS(slot), now)
+		page[i] = stats.Late{Slot: slot, Since: now - h.LateBy(slot), Published: now - age}
 		if h.states[slot].pingedAt == 0 {
-			h.sendPing(slot, c)
+			h.sendPing(slot, h.conns.Conn(slot))
 		}
-		return false
-	})
+	}
 	h.latePage.Store(&page)
 }
 

@@ -42,7 +42,7 @@ func (h *Heartbeat) TimeLeft(slot uint32, c *conn.Conn, silent time.Duration) ti
 	return max(time.Second, h.node.Knobs.Timeout[c.Proto()].Get()-silent)
 }
 
-// LateBy estimates the age, in ms, of the data that a client is reading now.
+// LateBy estimates how many ms ago the data that a client is reading now was written.
 func (h *Heartbeat) LateBy(slot uint32) uint32 {
 	s := &h.states[slot]
 	late := uint32(s.pongDelay) * pongDelayUnit

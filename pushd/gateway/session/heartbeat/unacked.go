@@ -37,21 +37,32 @@ type lateSockets struct {
 
 // flight dates the unacknowledged bytes of a socket.
 type flight struct {
-	conn  push.Handle
-	acked uint32 // the offset at the last update
-	n     int
-	marks [8]mark // oldest first
+	conn      push.Handle
+	acked     uint32 // the offset at the last update
+	updatedAt uint32 // ms clock
+	n         int
+	marks     [8]mark // oldest first
 }
 
-// mark says that the stream was written up to the offset end at the ms clock at. Both wrap.
-type mark struct{ end, at uint32 }
+// mark says that the stream was written up to the offset end at the ms clock at. Both wrap. waitedMS is the age at
+// which the last of these messages was written.
+type mark struct{ end, at, waitedMS uint32 }
 
-// update records that pending bytes follow the offset acked. It returns a lower limit for the age of the oldest.
-func (f *flight) update(acked, pending, now uint32) (ageMS uint32) {
+// update records that pending bytes follow the offset acked. waitedMS is the age at which the latest message was
+// written. The times of the result are lower limits.
+func (f *flight) update(acked, pending, waitedMS, now uint32) stats.Unacked {
 	f.acked = acked
+	f.updatedAt = now
 	for f.n > 0 && (pending == 0 || int32(f.marks[0].end-acked) <= 0) {
 		f.remove(0)
 	}
+	if end := acked + pending; f.n == 0 || f.marks[f.n-1].end != end {
+		f.add(mark{end: end, at: now, waitedMS: waitedMS})
+	}
+	return stats.Unacked{Bytes: pending, AgeMS: now - f.marks[0].at, WaitedMS: f.marks[0].waitedMS}
+}
+
+func (f *flight) add(m mark) {
 	if f.n == len(f.marks) { // remove the mark that leaves the shortest gap
 		best := 1
 		for i := 2; i < f.n-1; i++ {
@@ -61,9 +72,8 @@ func (f *flight) update(acked, pending, now uint32) (ageMS uint32) {
 		}
 		f.remove(best)
 	}
-	f.marks[f.n] = mark{end: acked + pending, at: now}
+	f.marks[f.n] = m
 	f.n++
-	return now - f.marks[0].at
 }
 
 func (f *flight) remove(i int) {
@@ -125,7 +135,7 @@ func (h *Heartbeat) watchSocket(slot uint32, c *conn.Conn, info *unix.TCPInfo) {
 		return
 	}
 	s.credit = max(0, s.credit-2) // for the further system calls
-	f.update(uint32(info.Bytes_acked), pendingBytes(c, info), h.conns.NowMS)
+	f.update(uint32(info.Bytes_acked), pendingBytes(c, info), h.conns.WaitedMS(slot), h.conns.NowMS)
 	s.watched[f.conn] = true
 	s.due.Push(f)
 }
@@ -135,7 +145,7 @@ func (h *Heartbeat) checkSockets() {
 	s := &h.sockets
 	for range min(checksMax, s.due.Len()) {
 		f := s.due.First()
-		if h.conns.NowMS-f.marks[f.n-1].at < lateLeast {
+		if h.conns.NowMS-f.updatedAt < lateLeast {
 			return
 		}
 		s.due.Pop()
@@ -159,8 +169,7 @@ func (h *Heartbeat) checkSocket(f *flight) (late bool) {
 		if uint32(info.Bytes_acked) != f.acked && h.conns.Cols.Unacked(slot).Bytes > 0 {
 			h.conns.Alive(slot, c)
 		}
-		u.Bytes = pendingBytes(c, info)
-		u.AgeMS = f.update(uint32(info.Bytes_acked), u.Bytes, h.conns.NowMS)
+		u = f.update(uint32(info.Bytes_acked), pendingBytes(c, info), h.conns.WaitedMS(slot), h.conns.NowMS)
 	}
 	if u.AgeMS < lateLeast {
 		h.conns.Cols.SetUnacked(slot, stats.Unacked{})
