@@ -36,8 +36,32 @@ test("subscriptions in a browser", { ...needsNode, ...needsBrowser }, async t =>
   const browser = await openBrowser();
   t.after(() => browser.close());
 
+  const [, example] = /```js\n([^]*?)```/.exec(readFileSync("../../docs/guides/streaming.md", "utf8"))!;
+
+  await t.test("a page streams more answers than a connection can have groups", async t => {
+    const texts = new Map<string, string>();
+    const tab = await open(t, browser, `import { connect } from "pushfleet";
+      ${example}
+      const push = connect("http://${node.clients}/connect?user=dee", {});
+      window.ask = id => { showAnswer(push, id, text => { document.querySelector("main").textContent = text; }); };`,
+    path => texts.get(path) ?? "");
+    for (let n = 0; n < 70; n++) {
+      const id = `b${n}`, start = `answer ${n}`, end = " is complete\u0003";
+      const endsEarly = n % 10 === 0; // before the page has subscribed
+      texts.set(`/answers/${id}`, endsEarly ? start + end : start);
+      await tab.evaluate(`ask("${id}")`);
+      if (!endsEarly) {
+        await shows(tab, start);
+        await node.api("POST", "broadcast", { group: `answer:${id}`, data: { at: start.length, text: end } });
+      }
+      await shows(tab, `${start} is complete`);
+      await until(`the page has left the group of ${id}`, async () => !(await node.api("GET", `groups/answer:${id}/members`))["count"]);
+    }
+    await tab.reload();
+    assert.equal(await tab.evaluate('Object.keys(sessionStorage).filter(key => key.startsWith("answer:")).length'), 0);
+  });
+
   await t.test("a streamed answer survives reloads with default settings", async t => {
-    const [, example] = /```js\n([^]*?)```/.exec(readFileSync("../../docs/guides/streaming.md", "utf8"))!;
     let text = "", fetches = 0, pieces = 0;
     const tab = await open(t, browser, `import { connect } from "pushfleet";
       ${example}
