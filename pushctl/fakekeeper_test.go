@@ -34,6 +34,8 @@ type fakeKeeper struct {
 	forgot   map[string]bool
 	got      string // the last body, for the scripts to see
 	who      string
+
+	addresses map[string]string // if set, the keeper lists only these nodes
 }
 
 // fakeRollout is played frame by frame; the last one stays.
@@ -407,7 +409,12 @@ func (k *fakeKeeper) nodes() []keeperapi.NodeInfo {
 		{Node: "gw-2", Knob: "conns.max", Want: "", Have: "5000", Reason: keeperapi.DriftNacked}}
 	dead.DeadForMS, dead.Connected, dead.Seen = 182_000, false, before(192*time.Second)
 	all := []keeperapi.NodeInfo{node("gw-1", "chat", 418), behind, dead}
-	return slices.DeleteFunc(all, func(n keeperapi.NodeInfo) bool { return k.forgot[n.ID] })
+	if k.addresses != nil {
+		for i := range all {
+			all[i].Address = k.addresses[all[i].ID]
+		}
+	}
+	return slices.DeleteFunc(all, func(n keeperapi.NodeInfo) bool { return k.forgot[n.ID] || n.Address == "" })
 }
 
 func (k *fakeKeeper) held(r *http.Request) (any, *keeperapi.Error) {

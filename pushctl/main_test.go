@@ -44,7 +44,8 @@ func TestMain(m *testing.M) {
 }
 
 // TestScripts runs testdata/script against two fake nodes, $NODE and $OTHER,
-// a keeper that leads, $KEEPER, one that nobody leads, $ORPHAN, and a client
+// a keeper that leads, $KEEPER, one that lists those two nodes, $FLEET,
+// one that nobody leads, $ORPHAN, and a client
 // listener, $GATE; nobody listens at $DEAD. The clients of node $SECURE connect by
 // TLS only, at port $SECURE_PORT; its certificate is in secure.pem. Those of $PROXIED
 // come by a proxy only.
@@ -64,6 +65,9 @@ func TestScripts(t *testing.T) {
 			env.Setenv("OLD", serve(newFakeNode("gw-0").handler()))
 			env.Setenv("OTHER", serve(newFakeNode("gw-2").handler()))
 			env.Setenv("KEEPER", serve(newFakeKeeper(true).handler()))
+			fleet := newFakeKeeper(true)
+			fleet.addresses = map[string]string{"gw-1": "http://" + env.Getenv("NODE"), "gw-2": "http://" + env.Getenv("OTHER")}
+			env.Setenv("FLEET", serve(fleet.handler()))
 			env.Setenv("ORPHAN", serve(newFakeKeeper(false).handler()))
 			env.Setenv("GATE", serve(newFakeGate()))
 			gate := httptest.NewUnstartedServer(newFakeGate())

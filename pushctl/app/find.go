@@ -66,6 +66,48 @@ func (o *Options) everybody() ([]*pushdapi.Client, error) {
 	return cs, nil
 }
 
+// AllClients is Clients for a command that changes every node. Unless nodes are named, these are the nodes of the
+// keepers. It never takes this machine's node for a larger fleet.
+func (o *Options) AllClients(ctx context.Context) ([]*pushdapi.Client, error) {
+	if o.Named != nil || o.all {
+		return o.Clients(ctx)
+	}
+	return o.allNodes(ctx, o.Clients)
+}
+
+// allNodes returns the nodes of the named keepers. local finds this machine's node.
+func (o *Options) allNodes(ctx context.Context, local func(context.Context) ([]*pushdapi.Client, error)) ([]*pushdapi.Client, error) {
+	k, _, err := credentials(o.find.keepers, false, o.find.context, o.Getenv, o.config)
+	if err != nil {
+		return nil, err
+	}
+	if k.addrs == nil {
+		nodes, err := local(ctx)
+		if err != nil {
+			return nil, err
+		}
+		return nodes, checkAlone(ctx, nodes[0])
+	}
+	if known, err := o.fleetNodes(); err == nil && len(known) == 1 { // a single node needs no --api
+		if nodes, err := local(ctx); err == nil && NodeName(ctx, nodes[0]) == known[0].ID {
+			return nodes, nil
+		}
+	}
+	return o.everybody()
+}
+
+// checkAlone returns an error if a node has links to other nodes.
+func checkAlone(ctx context.Context, node *pushdapi.Client) error {
+	s, err := node.Stats(ctx)
+	if err != nil {
+		return err
+	}
+	if len(s.Links) > 0 {
+		return Usagef("this machine's node is one of %d, and pushctl cannot find the others: add --keeper ADDR or --context NAME", len(s.Links)+1)
+	}
+	return nil
+}
+
 // fleetNodes asks the keepers that the command names, once.
 func (o *Options) fleetNodes() ([]keeperapi.NodeInfo, error) {
 	f := o.find

@@ -70,7 +70,11 @@ func readPlan(o *app.Options, c *cli.Context) (u *plan, err error) {
 			return nil, app.Misuse(err)
 		}
 	}
-	if u.nodes, err = o.Clients(c.Context); err == nil && c.NArg() > 0 {
+	find := o.Clients
+	if all {
+		find = o.AllClients
+	}
+	if u.nodes, err = find(c.Context); err == nil && c.NArg() > 0 {
 		u.nodes, err = app.Called(c.Context, u.nodes, c.Args().First())
 	}
 	if err == nil && !all && len(u.nodes) > 1 {

@@ -27,7 +27,7 @@ func Rebalance(e *app.Env) *cli.Command {
 			if err != nil {
 				return err
 			}
-			nodes, err := o.Clients(c.Context)
+			nodes, err := o.AllClients(c.Context)
 			if err != nil {
 				return err
 			}
