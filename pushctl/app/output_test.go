@@ -64,6 +64,22 @@ func TestCSVOfFrames(t *testing.T) {
 	}
 }
 
+func TestLowScreenKeepsTheAdvice(t *testing.T) {
+	f := func(view, footer string, height int, want string) {
+		t.Helper()
+		split := func(s string) []string { return strings.Split(strings.ReplaceAll(s, "_", ""), " ")[1:] }
+		got := strings.Join(fitHeight(split(view), split(footer), height), " ")
+		if got = strings.Replace(got, " more lines do not fit in this terminal", "", 1); got != strings.ReplaceAll(want, "_", "") {
+			t.Errorf("%q and %q in %d lines: %q, want %q", view, footer, height, got, want)
+		}
+	}
+	f(" a b _ advice", "", 4, "a b _ advice")
+	f(" a b c d e f _ advice", "", 6, "a b c … 3 _ advice")
+	f(" a b c d e f g _ advice", " _ error", 8, "a b c … 4 _ advice _ error")
+	f(" a b c d e f", " _ error", 6, "a b c … 3 _ error")
+	f(" a _ b c d e f g", "", 6, "a _ b c d … 3") // a long paragraph is no advice
+}
+
 func TestScreenRedrawsInPlace(t *testing.T) {
 	var b strings.Builder
 	s := &Screen{W: &b, Size: func() (int, int) { return 24, 4 }}

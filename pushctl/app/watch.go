@@ -64,7 +64,7 @@ func (o *Options) Show(ctx context.Context, every time.Duration, f look) error {
 			if v != nil {
 				last = v
 			}
-			return sc.Draw(o.screenLines(last, v == nil, err))
+			return sc.Draw(o.screenLines(last, v == nil), o.errorLines(err)...)
 		}
 	}
 	tick := time.NewTicker(every)
@@ -102,15 +102,19 @@ func (o *Options) append() func(*View, error) error {
 	}
 }
 
-// screenLines are those of a view, faint when it is an old one, and what is
-// wrong.
-func (o *Options) screenLines(v *View, old bool, err error) []string {
+// screenLines are those of a view, faint when it is an old one.
+func (o *Options) screenLines(v *View, old bool) []string {
 	lines := v.Lines()
 	if old {
 		for i, l := range lines {
 			lines[i] = o.Style.Apply(table.Faint, ansi.Strip(l))
 		}
 	}
+	return lines
+}
+
+// errorLines returns a paragraph about the failure of a look, or nil.
+func (o *Options) errorLines(err error) (lines []string) {
 	if err != nil {
 		lines = append(lines, "")
 		for l := range strings.SplitSeq(err.Error()+"; retrying", "\n") {
@@ -129,13 +133,10 @@ type Screen struct {
 	begun bool
 }
 
-// Draw shows lines in place of the last ones.
-func (s *Screen) Draw(lines []string) error {
+// Draw shows a view and a footer in place of the last ones.
+func (s *Screen) Draw(view []string, footer ...string) error {
 	w, h := s.Size()
-	if len(lines) >= h && h > 1 {
-		more := fmt.Sprintf("… %d more lines do not fit in this terminal", len(lines)-(h-2))
-		lines = append(slices.Clone(lines[:h-2]), more)
-	}
+	lines := fitHeight(view, footer, h-1) // the cursor takes a line
 	var b strings.Builder
 	if !s.begun {
 		b.WriteString("\x1b[?25l\x1b[2J") // hide the cursor, clear
@@ -154,6 +155,25 @@ func (s *Screen) Draw(lines []string) error {
 	b.WriteString("\x1b[J")
 	_, err := io.WriteString(s.W, b.String())
 	return err
+}
+
+// fitHeight joins a view and a footer in at most height lines. The last paragraph of a view says what to do next, so
+// the lines before it are left out instead, unless that paragraph and the footer need over half of the screen.
+func fitHeight(view, footer []string, height int) []string {
+	lines := slices.Concat(view, footer)
+	if len(lines) <= height || height < 1 {
+		return lines
+	}
+	kept := min(len(footer), height/2)
+	for i, line := range slices.Backward(view) {
+		if end := len(lines) - i; line == "" && end <= (height+1)/2 {
+			kept = end
+			break
+		}
+	}
+	top := height - kept - 1
+	more := fmt.Sprintf("… %d more lines do not fit in this terminal", len(lines)-top-kept)
+	return slices.Concat(lines[:top], []string{more}, lines[len(lines)-kept:])
 }
 
 // Close gives the cursor back.
