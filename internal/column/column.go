@@ -59,7 +59,7 @@ func All() []Column {
 		{Name: "age", Head: "AGE", Wide: true, Dimension: quantity.Time,
 			Number: func(r *Row) float64 { return r.AgeSeconds }, Cell: func(r *Row) string { return units.Cell(r.AgeSeconds) }},
 		sortable(Column{Name: "queued", Head: "QUEUED", Dimension: quantity.Count}, units.Large,
-			func(r *Row) float64 { return float64(r.Queued) }, nil),
+			func(r *Row) float64 { return float64(r.Queued) }, func(b *pushdapi.Bucket) float64 { return float64(b.Queued) }),
 		sortable(Column{Name: "bytes", Head: "BYTES", Width: 6, Spare: true, Dimension: quantity.Size}, func(v float64) string { return units.Bytes(int64(v)) },
 			func(r *Row) float64 { return float64(r.WaitingBytes()) }, func(b *pushdapi.Bucket) float64 { return float64(b.Bytes) }),
 		sortable(Column{Name: "peak", Head: "PEAK", Wide: true, Dimension: quantity.Count}, Mean,
@@ -119,12 +119,17 @@ func Sortable() []string {
 	return names
 }
 
-// BucketRank returns the rank of buckets for the column with a name.
-func BucketRank(name string) func(*pushdapi.Bucket) float64 {
+// BucketOrder returns the name of the column that ranks buckets in place of the column with a name. Buckets lack some columns.
+func BucketOrder(name string) string {
 	if c := Find(name); c != nil && c.RankBucket != nil {
-		return c.RankBucket
+		return name
 	}
-	return func(b *pushdapi.Bucket) float64 { return float64(b.Queued) }
+	return "queued"
+}
+
+// BucketRank returns the rank of buckets for the column with a name; see BucketOrder.
+func BucketRank(name string) func(*pushdapi.Bucket) float64 {
+	return Find(BucketOrder(name)).RankBucket
 }
 
 func text(c Column, value func(*Row) string) Column {
