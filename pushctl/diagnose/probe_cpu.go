@@ -64,7 +64,7 @@ func cpuLines(r *probe.CPUReport, top int, st table.Style) []string {
 	if r.Samples == 0 {
 		return append(lines, "the process was idle in every sample")
 	}
-	g := &table.Grid{Columns: []table.Column{{Head: "OWN", Right: true}, {Head: "ALL", Right: true}, {Head: "FUNCTION", Flex: true}}}
+	g := &table.Grid{Columns: []table.Column{{Head: "OWN", Right: true}, {Head: "ALL", Right: true}, {Head: "FUNCTION", Key: true}}}
 	share := func(n uint64) table.Text {
 		return table.Text{S: units.Percent(100 * float64(n) / float64(r.Samples))}
 	}

@@ -148,7 +148,7 @@ func netLines(r *probe.NetReport, top int, wide bool, st table.Style) []string {
 
 func listenerLines(ls []probe.Listener, wide bool, st table.Style) []string {
 	right := func(head string) table.Column { return table.Column{Head: head, Right: true} }
-	g := &table.Grid{Columns: []table.Column{{Head: "LISTENER", Flex: true}, right("SOCKETS"), right("WAITING"), right("PEAK"), right("MAX"), right("REJECTED")}}
+	g := &table.Grid{Columns: []table.Column{{Head: "LISTENER", Key: true}, right("SOCKETS"), right("WAITING"), right("PEAK"), right("MAX"), right("REJECTED")}}
 	for _, l := range ls {
 		mark := table.Plain
 		if l.Drops > 0 {
@@ -166,7 +166,7 @@ func listenerLines(ls []probe.Listener, wide bool, st table.Style) []string {
 }
 
 func peerLines(ps []probe.NetPeer, top int, st table.Style) []string {
-	g := &table.Grid{Columns: []table.Column{{Head: "PEER", Flex: true}, {Head: "RETRANSMITS", Right: true}, {Head: "RESETS", Right: true}}}
+	g := &table.Grid{Columns: []table.Column{{Head: "PEER", Key: true}, {Head: "RETRANSMITS", Right: true}, {Head: "RESETS", Right: true}}}
 	for _, p := range ps[:min(top, len(ps))] {
 		g.Rows = append(g.Rows, []table.Text{{S: p.Addr.String()}, {S: units.Count(p.Retransmits)}, {S: units.Count(p.Resets)}})
 	}
@@ -180,31 +180,17 @@ func peerLines(ps []probe.NetPeer, top int, st table.Style) []string {
 func connLines(cs []probe.NetConn, top int, wide bool, st table.Style) []string {
 	right := func(head string) table.Column { return table.Column{Head: head, Right: true} }
 	only := func(c table.Column) table.Column { c.Wide = true; return c }
-	g := &table.Grid{Columns: []table.Column{{Head: "CONNECTION"}, {Head: "USER", Flex: true, Spare: true}, right("UNSENT"), right("UNACKED"), right("RTT"), right("RETRANS"),
+	g := &table.Grid{Columns: []table.Column{{Head: "CONNECTION", Key: true}, {Head: "USER", Flex: true, Spare: true}, right("UNSENT"), right("UNACKED"), right("RTT"), right("RETRANS"),
 		right("WINDOW"), {Head: "NOW"}, only(right("PROBES")), only(right("OVER")), only(right("ACKED")), only(right("UNREAD")), only(right("SNDBUF")), only(right("BUSY")), only(right("CWND")), only(table.Column{Head: "LOCAL"}), only(table.Column{Head: "CONN"})}}
 	for i := range cs[:min(top, len(cs))] {
 		c := &cs[i]
 		now, mark := netNow(c)
 		share := func(v float64) table.Text { return table.Text{S: units.Percent(100 * v)} }
-		g.Rows = append(g.Rows, []table.Text{{S: peerName(c.Peer, wide)}, {S: table.Safe(c.User)}, {S: units.Bytes(c.Unsent)}, {S: units.Bytes(c.Unacked)}, {S: rtt(c.RTT)}, {S: sentAgain(c)},
+		g.Rows = append(g.Rows, []table.Text{{S: c.Peer.String()}, {S: table.Safe(c.User)}, {S: units.Bytes(c.Unsent)}, {S: units.Bytes(c.Unacked)}, {S: rtt(c.RTT)}, {S: sentAgain(c)},
 			share(c.WindowLimited), {S: now, Mark: mark}, {S: units.Count(c.Probes)}, {S: units.Cell(c.Seconds)}, {S: units.Bytes(c.Acked)}, {S: units.Bytes(c.Unread)}, share(c.BufferLimited), share(c.Busy),
 			{S: units.Count(c.Cwnd)}, {S: c.Local.String()}, {S: table.Safe(c.Conn)}})
 	}
 	return g.Lines(st.Columns(wide), st)
-}
-
-// peerWidth is the room for a peer on a screen.
-const peerWidth = 22
-
-// peerName is an address with its port. A long one of IPv6 loses its middle on
-// a screen: both ends tell more.
-func peerName(a netip.AddrPort, wide bool) string {
-	s := a.String()
-	if wide || len(s) <= peerWidth {
-		return s
-	}
-	const tail = 13
-	return s[:peerWidth-tail-1] + "…" + s[len(s)-tail:]
 }
 
 // netNow is how a connection stood at the last look.

@@ -91,7 +91,7 @@ func trustLines(f *app.Fleet, t *keeperapi.Trust) []string {
 	if len(t.Hosts) == 0 {
 		return lines
 	}
-	g := &table.Grid{Columns: []table.Column{{Head: "HOST", Flex: true}, {Head: "ADDRESS", Flex: true}, {Head: "RUNS"}, {Head: "JOINED"}, {Head: "CERTIFICATES"}}}
+	g := &table.Grid{Columns: []table.Column{{Head: "HOST", Key: true}, {Head: "ADDRESS", Flex: true}, {Head: "RUNS"}, {Head: "JOINED"}, {Head: "CERTIFICATES"}}}
 	for _, h := range t.Hosts {
 		runs, certificates := "node", table.Text{S: "current"}
 		if h.Keeper {

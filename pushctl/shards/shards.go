@@ -63,7 +63,7 @@ func lines(s *keeperapi.PlacementStatus, width int, st table.Style) []string {
 	}
 	all := shards.Lines(width, st)
 	if len(s.Rules) > 0 {
-		rules := &table.Grid{Columns: []table.Column{{Head: "PREFIX", Flex: true}, {Head: "SHARD"}, {Head: "REGION"}, {Head: "STATE"}}}
+		rules := &table.Grid{Columns: []table.Column{{Head: "PREFIX", Key: true}, {Head: "SHARD"}, {Head: "REGION"}, {Head: "STATE"}}}
 		for _, r := range s.Rules {
 			rules.Rows = append(rules.Rows, row(r.Prefix, cmp.Or(r.Shard, keeperapi.MainShard), r.Region, map[bool]string{true: "moving", false: "placed"}[r.Moving]))
 		}

@@ -221,7 +221,7 @@ func nodeDiffs(a *keeperapi.Answer, wide bool, st Style) []string {
 	if wide {
 		most = len(a.Diff)
 	}
-	g := &Grid{Columns: []Column{{Head: "NODE", Flex: true}, {Head: "KNOB"}, {Head: "NOW", Right: true}, {Head: "FROM", Flex: true},
+	g := &Grid{Columns: []Column{{Head: "NODE", Key: true}, {Head: "KNOB"}, {Head: "NOW", Right: true}, {Head: "FROM", Flex: true},
 		{Head: "THEN", Right: true}, {Head: "FROM", Flex: true}}}
 	for _, d := range a.Diff[:min(most, len(a.Diff))] {
 		g.Rows = append(g.Rows, []Text{{S: Safe(d.Node)}, {S: KnobName(d.Knob)}, {S: heldText(d.Old)}, {S: heldFrom(d.OldScope)},

@@ -8,17 +8,20 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/column"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/units"
 )
 
 // TopBuckets renders the totals of top for each value of a label.
 func TopBuckets(v *TopView, label string, wide bool, st Style) []string {
-	lines := append([]string{st.Apply(Strong, TopTitle(v))}, v.Links...)
+	titled := *v
+	titled.By = column.BucketOrder(v.By)
+	lines := append([]string{st.Apply(Strong, TopTitle(&titled))}, v.Links...)
 	if len(v.Buckets) == 0 {
 		return append(lines, NoRows(v))
 	}
-	g := &Grid{Columns: []Column{{Head: strings.ToUpper(label), Min: 9, Flex: true}}}
+	g := &Grid{Columns: []Column{{Head: strings.ToUpper(label), Min: 9, Key: true}}}
 	for _, head := range []string{"CONNS", "LATE", "QUEUED", "BYTES", "IN/s", "OUT/s", "MAX WAIT", "DROPS"} {
 		g.Columns = append(g.Columns, Column{Head: head, Right: true})
 	}
@@ -53,9 +56,9 @@ func WorstNodesFirst(nodes []*pushdapi.Stats) []*pushdapi.Stats {
 func longestWait(s *pushdapi.Stats) float64 { return max(s.Queued.OldestSeconds, s.Queued.LateSeconds) }
 
 func nodesGrid(nodes []*pushdapi.Stats) *Grid {
-	g := &Grid{Columns: []Column{{Head: "NODE", Flex: true}, {Head: "STATE", Flex: true}}}
+	g := &Grid{Columns: []Column{{Head: "NODE", Key: true}, {Head: "STATE", Flex: true}}}
 	for _, head := range []string{"CONNS", "LATE", "QUEUED", "BYTES", "OUT/s", "OLDEST", "DROPS/s", "CLOSES/s", "CPU"} {
-		g.Columns = append(g.Columns, Column{Head: head, Right: true, Wide: head == "BYTES" || head == "CLOSES/s"})
+		g.Columns = append(g.Columns, Column{Head: head, Right: true, Wide: head == "BYTES" || head == "CLOSES/s", Spare: true})
 	}
 	for _, s := range nodes {
 		q := &s.Queued
@@ -119,7 +122,7 @@ func ClosedBuckets(buckets []*ClosedBucket, total int, label string, now time.Ti
 	if total == 0 {
 		return []string{"no recently closed connection matches"}
 	}
-	g := &Grid{Columns: []Column{{Head: strings.ToUpper(label), Min: 9, Flex: true}, {Head: "CLOSED", Right: true}, {Head: "DROPS", Right: true},
+	g := &Grid{Columns: []Column{{Head: strings.ToUpper(label), Min: 9, Key: true}, {Head: "CLOSED", Right: true}, {Head: "DROPS", Right: true},
 		{Head: "FIRST", Right: true}, {Head: "LAST", Right: true}, {Head: "REASONS", Flex: true}}}
 	for _, b := range buckets {
 		g.Rows = append(g.Rows, []Text{{S: Safe(or(b.Key))}, {S: countCell(b.Closed)}, dropCell(b.Drops),

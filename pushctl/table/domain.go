@@ -11,7 +11,7 @@ func Domains(all []keeperapi.DomainStatus, wide bool, st Style) []string {
 	if len(all) == 0 {
 		return []string{"the fleet has no domain: add one with pushctl domain add NAME"}
 	}
-	g := &Grid{Columns: []Column{{Head: "NAME", Flex: true}, {Head: "STATE"}, {Head: "EXPIRES"}, {Head: "NEXT ORDER"}, {Head: "ISSUER", Flex: true}}}
+	g := &Grid{Columns: []Column{{Head: "NAME", Key: true}, {Head: "STATE"}, {Head: "EXPIRES"}, {Head: "NEXT ORDER"}, {Head: "ISSUER", Flex: true}}}
 	var failures []string
 	for _, d := range all {
 		state, issuer := Text{S: "ok"}, Safe(d.Directory)

@@ -95,7 +95,7 @@ func Sets(rows []SetRow, now time.Time, wide bool, st Style) []string {
 	if len(rows) == 0 {
 		return []string{"every knob is at its default on every node"}
 	}
-	g := &Grid{Columns: []Column{{Head: "KNOB"}, {Head: "SCOPE", Flex: true}, {Head: "VALUE", Right: true}, {Head: "DEFAULT", Right: true},
+	g := &Grid{Columns: []Column{{Head: "KNOB"}, {Head: "SCOPE", Key: true}, {Head: "VALUE", Right: true}, {Head: "DEFAULT", Right: true, Spare: true},
 		{Head: "SINCE", Right: true}, {Head: "WHO", Flex: true}, {Head: "WHY", Flex: true}}}
 	for _, r := range rows {
 		why := Safe(r.Why)
@@ -148,7 +148,7 @@ func Drifts(ds []keeperapi.Drift, wide bool, st Style) []string {
 	if len(ds) == 0 {
 		return []string{"no drift: every live node has the intended values"}
 	}
-	g := &Grid{Columns: []Column{{Head: "NODE", Flex: true}, {Head: "KNOB"}, {Head: "EXPECTED", Right: true}, {Head: "ACTUAL", Right: true}, {Head: "REASON", Flex: true}}}
+	g := &Grid{Columns: []Column{{Head: "NODE", Key: true}, {Head: "KNOB"}, {Head: "EXPECTED", Right: true}, {Head: "ACTUAL", Right: true}, {Head: "REASON", Flex: true}}}
 	local := false
 	for _, d := range ds {
 		local = local || d.Reason == keeperapi.DriftLocal

@@ -18,8 +18,8 @@ func TestFleetScreensFitWhateverTheTexts(t *testing.T) {
 		w := &wildFleet{rand.New(rand.NewPCG(seed, 2)), now}
 		for what, lines := range w.screens() {
 			for _, l := range lines {
-				// Commands to copy and the change itself are never cut.
-				if Width(l) > Columns && !strings.Contains(l, "pushctl") && !strings.Contains(l, " → ") && !strings.Contains(l, ", unchanged") {
+				// Commands to copy, the change itself and the name of a row are never cut.
+				if Width(strings.NewReplacer(longNode, "gw-9", longZone, "z").Replace(l)) > Columns && !strings.Contains(l, "pushctl") && !strings.Contains(l, " → ") && !strings.Contains(l, ", unchanged") {
 					t.Fatalf("seed %d, %s: %d columns: %s", seed, what, Width(l), l)
 				}
 				if strings.ContainsAny(l, "\x1b\n\r") {
@@ -29,6 +29,8 @@ func TestFleetScreensFitWhateverTheTexts(t *testing.T) {
 		}
 	}
 }
+
+var longNode, longZone = "gw-" + strings.Repeat("9", 60), strings.Repeat("z", 60)
 
 // wildFleet makes up what keepers may say.
 type wildFleet struct {
@@ -64,7 +66,7 @@ func (w *wildFleet) screens() map[string][]string {
 
 func pick[T any](w *wildFleet, of ...T) T { return of[w.IntN(len(of))] }
 
-func (w *wildFleet) node() string { return pick(w, "gw-1", "gw-"+strings.Repeat("9", 60), "a.b:c/d@e") }
+func (w *wildFleet) node() string { return pick(w, "gw-1", longNode, "a.b:c/d@e") }
 
 func (w *wildFleet) value() string { return pick(w, "", "1024", "65536 KiB", "disconnect", "1m15s") }
 
@@ -74,7 +76,7 @@ func (w *wildFleet) at() keeperapi.Time {
 
 func (w *wildFleet) scope() keeperapi.Scope {
 	return pick(w, keeperapi.Fleet, keeperapi.Scope("app=shop"), keeperapi.NodeScope(w.node()), keeperapi.CanaryScope("ro419"),
-		keeperapi.Scope("zone="+strings.Repeat("z", 60)))
+		keeperapi.Scope("zone="+longZone))
 }
 
 func (w *wildFleet) val() *keeperapi.Value {

@@ -10,14 +10,13 @@ import (
 	"github.com/pushfleet/pushfleet/internal/units"
 )
 
-// FleetKnobs renders the knobs of a fleet: what all have, and who differs. Of
-// a screen that is not wide RANGE yields first.
+// FleetKnobs renders the knobs of a fleet: what all have, and who differs.
 func FleetKnobs(ks []keeperapi.KnobInfo, now time.Time, wide bool, st Style) []string {
 	if len(ks) == 0 {
 		return []string{"no knob matches"}
 	}
 	g := &Grid{Columns: []Column{{Head: "KNOB"}, {Head: "VALUE", Right: true}, {Head: "DEFAULT", Right: true},
-		{Head: "ELSEWHERE", Flex: true}, {Head: "RANGE", Flex: true}, {Head: "ACTS", Spare: true}, {Head: "RISK", Spare: true},
+		{Head: "ELSEWHERE", Flex: true}, {Head: "RANGE", Spare: true}, {Head: "ACTS", Spare: true}, {Head: "RISK", Spare: true},
 		{Head: "NODES", Right: true, Wide: true}, {Head: "REV", Right: true, Wide: true}, {Head: "LAST", Wide: true}, {Head: "HELP", Wide: true}}}
 	set := 0
 	for i := range ks {
@@ -43,11 +42,7 @@ func fleetKnobCells(k *keeperapi.KnobInfo, now time.Time, wide bool) []Text {
 	if k.Last > 0 {
 		rev = Rev(k.Last)
 	}
-	span := declRange(&k.Decl)
-	if !wide { // who differs is worth more room
-		span = Cut(span, 10)
-	}
-	return []Text{{S: KnobName(k.Name)}, {listed(val, wide), mark}, {S: def}, {S: elsewhere(k, now)}, {S: span},
+	return []Text{{S: KnobName(k.Name)}, {listed(val, wide), mark}, {S: def}, {S: elsewhere(k, now)}, {S: listedRange(declRange(&k.Decl), k.Decl.Values, wide)},
 		{S: acts(k.Acts)}, {S: or(k.Risk)}, {S: units.Count(k.Nodes)}, {S: rev}, {S: last}, {S: Safe(k.Help)}}
 }
 

@@ -15,8 +15,9 @@ type Column struct {
 	Right bool // numbers
 	Min   int  // columns kept even when all is shorter, so that a live view is stable
 	Flex  bool // may be cut when the line is too long
+	Key   bool // identifies its row, and is never cut: a cell that does not fit makes its own line longer
 	Wide  bool // only in the wide form
-	Spare bool // left out when nothing else makes the line fit
+	Spare bool // left out, the last one first, when cutting does not make the line fit
 	Mark  Mark // of the heading
 }
 
@@ -49,13 +50,7 @@ func (g *Grid) Lines(width int, st Style) []string {
 			show = all
 		}
 	}
-	widths := g.widths(show)
-	gap, fits := shrink(g.Columns, show, widths, width)
-	if !fits {
-		show = slices.DeleteFunc(show, func(i int) bool { return g.Columns[i].Spare })
-		widths = g.widths(show)
-		gap, _ = shrink(g.Columns, show, widths, width)
-	}
+	l := g.fit(show, width)
 	lines := make([]string, 0, len(g.Rows)+1)
 	head := make([]Text, len(g.Columns))
 	for i, c := range g.Columns {
@@ -64,9 +59,9 @@ func (g *Grid) Lines(width int, st Style) []string {
 			head[i].Mark = c.Mark
 		}
 	}
-	lines = append(lines, g.line(head, show, widths, gap, st))
+	lines = append(lines, g.line(head, l, st))
 	for _, row := range g.Rows {
-		lines = append(lines, g.line(row, show, widths, gap, st))
+		lines = append(lines, g.line(row, l, st))
 	}
 	return lines
 }
@@ -92,44 +87,68 @@ func (g *Grid) widths(show []int) []int {
 	return w
 }
 
-// shrink makes the line fit: it halves the gap, then cuts flexible columns,
-// the widest first. It returns the gap, and whether that was enough.
-func shrink(cols []Column, show, w []int, width int) (gap int, fits bool) {
-	gap = 2
-	total := func() int {
-		n := gap * (len(show) - 1)
-		for _, i := range show {
-			n += w[i]
-		}
-		return n
-	}
-	cut := func() bool {
-		best := -1
-		for _, i := range show {
-			if cols[i].Flex && w[i] > flexMin && (best < 0 || w[i] > w[best]) {
-				best = i
-			}
-		}
-		if best >= 0 {
-			w[best]--
-		}
-		return best >= 0
-	}
-	if width == 0 || total() <= width {
-		return gap, true
-	}
-	// Closer together before any name is cut.
-	gap = 1
-	for total() > width && cut() {
-	}
-	return gap, total() <= width
+// layout is the arrangement of a Grid's columns.
+type layout struct {
+	show   []int // indexes of the columns
+	widths []int // by index
+	gap    int
 }
 
-func (g *Grid) line(row []Text, show, widths []int, gap int, st Style) string {
+// excess returns by how much a line is longer than width.
+func (l *layout) excess(width int) int {
+	total := l.gap * (len(l.show) - 1)
+	for _, i := range l.show {
+		total += l.widths[i]
+	}
+	return max(0, total-width)
+}
+
+// fit arranges columns within width. As far as needed, it halves the gap, cuts the flexible columns, leaves out spare
+// columns, and narrows the keys.
+func (g *Grid) fit(show []int, width int) *layout {
+	l := &layout{show: show, widths: g.widths(show), gap: 2}
+	if width == 0 || l.excess(width) == 0 {
+		return l
+	}
+	l.gap = 1
+	g.narrow(l, width, func(c Column) bool { return c.Flex })
+	if l.excess(width) == 0 {
+		return l
+	}
+	for n, i := range slices.Backward(show) {
+		if g.Columns[i].Spare {
+			return g.fit(slices.Delete(show, n, n+1), width)
+		}
+	}
+	g.narrow(l, width, func(c Column) bool { return c.Key })
+	return l
+}
+
+// narrow takes the excess from the chosen columns, the widest first.
+func (g *Grid) narrow(l *layout, width int, chosen func(Column) bool) {
+	for range l.excess(width) {
+		widest := -1
+		for _, i := range l.show {
+			if chosen(g.Columns[i]) && l.widths[i] > flexMin && (widest < 0 || l.widths[i] > l.widths[widest]) {
+				widest = i
+			}
+		}
+		if widest < 0 {
+			return
+		}
+		l.widths[widest]--
+	}
+}
+
+func (g *Grid) line(row []Text, l *layout, st Style) string {
+	show, widths, gap := l.show, l.widths, l.gap
 	var b strings.Builder
 	for n, i := range show {
 		c := g.Columns[i]
-		cell := Cut(row[i].S, widths[i])
+		cell := row[i].S
+		if c.Flex {
+			cell = Cut(cell, widths[i])
+		}
 		last := n == len(show)-1 && !c.Right
 		if !last {
 			pad := strings.Repeat(" ", max(0, widths[i]-Width(cell)))

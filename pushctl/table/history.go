@@ -172,7 +172,7 @@ func Tokens(ts []keeperapi.Token, now time.Time, wide bool, st Style) []string {
 	if len(ts) == 0 {
 		return []string{"no tokens exist: the keepers are accessible only through their local sockets", "create a token: pushctl keeper tokens add NAME --role operate"}
 	}
-	g := &Grid{Columns: []Column{{Head: "TOKEN", Flex: true}, {Head: "ROLE"}, {Head: "ONLY", Flex: true}, {Head: "EXPIRES", Right: true},
+	g := &Grid{Columns: []Column{{Head: "TOKEN", Key: true}, {Head: "ROLE"}, {Head: "ONLY", Flex: true}, {Head: "EXPIRES", Right: true},
 		{Head: "USED", Right: true}, {Head: "FROM", Flex: true}, {Head: "CREATED BY", Flex: true, Wide: true}, {Head: "CREATED", Right: true, Wide: true}}}
 	for i := range ts {
 		t := &ts[i]

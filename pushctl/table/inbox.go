@@ -14,7 +14,7 @@ func Inbox(all *pushdapi.Inboxes, now time.Time, wide bool, st Style) []string {
 	if len(all.Top) == 0 {
 		return []string{"no stored messages are waiting"}
 	}
-	g := &Grid{Columns: []Column{{Head: "USER", Flex: true}, {Head: "WAITING", Right: true}, {Head: "BYTES", Right: true},
+	g := &Grid{Columns: []Column{{Head: "USER", Key: true}, {Head: "WAITING", Right: true}, {Head: "BYTES", Right: true},
 		{Head: "OLDEST", Right: true}, {Head: "TRIES", Right: true}, {Head: "PARKED", Right: true}}}
 	for i := range all.Top {
 		r := &all.Top[i]

@@ -17,7 +17,7 @@ func KeeperStatus(s *keeperapi.Status, wide bool, st Style) []string {
 	head := Sides(left, right)
 	lines := []string{st.Apply(Strong, left) + head[len(left):len(head)-len(right)] + st.Apply(mark, right)}
 	now := s.NowMS.Go()
-	g := &Grid{Columns: []Column{{Head: "KEEPER", Flex: true}, {Head: "ROLE"}, {Head: "ADDRESS", Flex: true}, {Head: "STATE"}, {Head: "SINCE", Right: true},
+	g := &Grid{Columns: []Column{{Head: "KEEPER", Key: true}, {Head: "ROLE"}, {Head: "ADDRESS", Flex: true}, {Head: "STATE"}, {Head: "SINCE", Right: true},
 		{Head: "BEHIND", Right: true}, {Head: "NOTE", Flex: true}}}
 	for i := range s.Members {
 		g.Rows = append(g.Rows, memberCells(&s.Members[i], s, now))
@@ -38,13 +38,16 @@ func KeeperStatus(s *keeperapi.Status, wide bool, st Style) []string {
 	return append(lines, keeperAdvice(s)...)
 }
 
-// hang wraps text behind a label of at most width columns.
+// hang wraps text behind a label, or below a label that is too long for width columns.
 func hang(label, text string, width int) []string {
 	lines := Block(text, strings.Repeat(" ", width))
 	if len(lines) == 0 {
 		return []string{label}
 	}
-	lines[0] = Pad(Cut(label, width-1), width, false) + lines[0][width:]
+	if Width(label) >= width {
+		return append([]string{label}, lines...)
+	}
+	lines[0] = Pad(label, width, false) + lines[0][width:]
 	return lines
 }
 

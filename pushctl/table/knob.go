@@ -30,7 +30,7 @@ func Knobs(rows []KnobRow, wide bool, st Style) []string {
 	}
 	several := false
 	g := &Grid{Columns: []Column{{Head: "NODE", Wide: true}, {Head: "KNOB"}, {Head: "VALUE", Right: true},
-		{Head: "DEFAULT", Right: true}, {Head: "RANGE", Flex: true}, {Head: "ACTS"}, {Head: "RISK"}, {Head: "FROM", Wide: true},
+		{Head: "DEFAULT", Right: true}, {Head: "RANGE", Spare: true}, {Head: "ACTS", Spare: true}, {Head: "RISK", Spare: true}, {Head: "FROM", Wide: true},
 		{Head: "WHY", Wide: true}, {Head: "HELP", Wide: true}}}
 	changed := 0
 	for i := range rows {
@@ -42,7 +42,7 @@ func Knobs(rows []KnobRow, wide bool, st Style) []string {
 			changed++
 		}
 		g.Rows = append(g.Rows, []Text{{S: Safe(name(k.Node))}, {S: KnobName(k.Name)}, {listed(k.Value, wide), mark}, {S: def},
-			{S: knobRange(&k.Knob)}, {S: acts(k.Acts)}, {S: k.Risk}, {S: k.Source}, {S: Safe(k.Why)}, {S: k.Help}})
+			{S: listedRange(knobRange(&k.Knob), k.Values, wide)}, {S: acts(k.Acts)}, {S: k.Risk}, {S: k.Source}, {S: Safe(k.Why)}, {S: k.Help}})
 	}
 	g.Columns[0].Wide = !several
 	lines := g.Lines(st.Columns(wide), st)
@@ -56,6 +56,14 @@ func listed(s string, wide bool) string {
 		return value(s)
 	}
 	return Cut(value(s), 12)
+}
+
+// listedRange is a range beside others. A long list of choices is counted, so that it does not take their room.
+func listedRange(text string, choices []string, wide bool) string {
+	if wide || len(choices) == 0 || Width(text) <= 12 {
+		return text
+	}
+	return units.Plural(len(choices), "choice")
 }
 
 // value shows an empty value as such.
@@ -190,7 +198,7 @@ func scopeLines(k *keeperapi.KnobInfo, now time.Time, wide bool, st Style) []str
 	if len(k.Values) == 0 || len(k.Values) == 1 && k.Values[0].Scope == keeperapi.Fleet {
 		return nil
 	}
-	g := &Grid{Columns: []Column{{Head: "  SCOPE", Flex: true}, {Head: "VALUE", Right: true}, {Head: "REV", Right: true}, {Head: "BY", Flex: true}, {Head: "WHY", Flex: true}}}
+	g := &Grid{Columns: []Column{{Head: "  SCOPE", Key: true}, {Head: "VALUE", Right: true}, {Head: "REV", Right: true}, {Head: "BY", Flex: true}, {Head: "WHY", Flex: true}}}
 	for i := range k.Values {
 		v := &k.Values[i]
 		g.Rows = append(g.Rows, []Text{{S: "  " + Safe(string(v.Scope))}, {S: value(v.Value.Value)}, {S: Rev(v.Revision)}, {S: by(&v.Value, now)},

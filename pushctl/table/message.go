@@ -55,16 +55,10 @@ func userHistory(t *Trail, now time.Time, wide bool, st Style) []string {
 
 // eventLines gives each event a line, with a column for the subject if any event has one.
 func eventLines(events []pushdapi.HistoryEvent, now time.Time, wide bool, st Style, subject func(*pushdapi.HistoryEvent) string) (lines []string) {
-	const nameMax = 20
-	fit := func(s string) string {
-		if wide {
-			return Safe(s)
-		}
-		return Cut(Safe(s), nameMax)
-	}
+	const textMin = 20
 	nodeWidth, subjectWidth := 0, 0
 	for i := range events {
-		nodeWidth, subjectWidth = max(nodeWidth, Width(fit(events[i].Node))), max(subjectWidth, Width(fit(subject(&events[i]))))
+		nodeWidth, subjectWidth = max(nodeWidth, Width(Safe(events[i].Node))), max(subjectWidth, Width(Safe(subject(&events[i]))))
 	}
 	day := now.Local().Format(time.DateOnly)
 	for i := range events {
@@ -72,14 +66,14 @@ func eventLines(events []pushdapi.HistoryEvent, now time.Time, wide bool, st Sty
 		if d := e.At.Local().Format(time.DateOnly); d != day {
 			day, lines = d, append(lines, d)
 		}
-		head := e.At.Local().Format("15:04:05.000") + "  " + Pad(fit(e.Node), nodeWidth, false) + "  "
+		head := e.At.Local().Format("15:04:05.000") + "  " + Pad(Safe(e.Node), nodeWidth, false) + "  "
 		if subjectWidth > 0 {
-			head += Pad(or(fit(subject(e))), subjectWidth, false) + "  "
+			head += Pad(or(Safe(subject(e))), subjectWidth, false) + "  "
 		}
 		text, mark := describe(e)
 		parts := []string{text}
 		if !wide {
-			parts = Wrap(text, "", max(nameMax, st.Columns(false)-Width(head)))
+			parts = Wrap(text, "", max(textMin, st.Columns(false)-Width(head)))
 		}
 		for _, part := range parts {
 			lines, head = append(lines, head+st.Apply(mark, part)), strings.Repeat(" ", Width(head))

@@ -19,8 +19,9 @@ func Nodes(ns []keeperapi.NodeInfo, now time.Time, wide bool, st Style) []string
 	}
 	sorted := slices.Clone(ns)
 	slices.SortStableFunc(sorted, func(a, b keeperapi.NodeInfo) int { return rankNode(&b) - rankNode(&a) })
-	g := &Grid{Columns: []Column{{Head: "NODE", Flex: true}, {Head: "STATE"}, {Head: "VERSION", Flex: true}, {Head: "KNOBS", Flex: true}, {Head: "CONNS", Right: true},
-		{Head: "PUBLISHED", Right: true}, {Head: "QUEUED", Right: true}, {Head: "DROPS", Right: true}, {Head: "CPU", Right: true},
+	spare := func(head string) Column { return Column{Head: head, Right: true, Spare: true} }
+	g := &Grid{Columns: []Column{{Head: "NODE", Key: true}, {Head: "STATE"}, {Head: "VERSION", Flex: true}, {Head: "KNOBS"},
+		spare("CONNS"), spare("PUBLISHED"), spare("QUEUED"), spare("DROPS"), spare("CPU"),
 		{Head: "LABELS", Wide: true}, {Head: "ADDRESS", Wide: true}, {Head: "SCHEMA", Wide: true}, {Head: "JOINED", Wide: true}}}
 	const hostColumn = 2
 	joined := slices.ContainsFunc(ns, func(n keeperapi.NodeInfo) bool { return n.HostState != "" })

@@ -314,7 +314,7 @@ func RecBundles(rows []pushdapi.RecBundle, now time.Time, wide bool, st Style) [
 	if len(rows) == 0 {
 		return []string{"no bundles: no trigger has fired (see pushctl knob list recorder.trigger)"}
 	}
-	g := &Grid{Columns: []Column{{Head: "NODE", Flex: true}, {Head: "ID"}, {Head: "AT", Right: true}, {Head: "BYTES", Right: true}, {Head: "WHY", Flex: true}, {Head: "FILES", Wide: true}, {Head: "LEFT OUT", Wide: true}}}
+	g := &Grid{Columns: []Column{{Head: "NODE", Key: true}, {Head: "ID"}, {Head: "AT", Right: true}, {Head: "BYTES", Right: true}, {Head: "WHY", Flex: true}, {Head: "FILES", Wide: true}, {Head: "LEFT OUT", Wide: true}}}
 	for i := range rows {
 		b := &rows[i]
 		g.Rows = append(g.Rows, []Text{{S: Safe(b.Node)}, {S: Safe(b.ID)}, {S: when(b.At, now)}, {S: units.Bytes(b.Bytes)}, {S: Safe(b.Why)},

@@ -201,7 +201,7 @@ func RecFind(expr string, rows []RecFound, cut bool, wide bool, st Style) []stri
 	if len(rows) == 0 {
 		return []string{"never true in this time range: " + Safe(expr)}
 	}
-	g := &Grid{Columns: []Column{{Head: "NODE", Flex: true}, {Head: "FROM"}, {Head: "TO"}, {Head: "FOR", Right: true}, {Head: "FIELD", Flex: true}, {Head: "WORST", Right: true}, {Head: "AT"}}}
+	g := &Grid{Columns: []Column{{Head: "NODE", Key: true}, {Head: "FROM"}, {Head: "TO"}, {Head: "FOR", Right: true}, {Head: "FIELD", Key: true}, {Head: "WORST", Right: true}, {Head: "AT"}}}
 	for i := range rows {
 		r := &rows[i]
 		g.Rows = append(g.Rows, []Text{{S: Safe(r.Node)}, {S: dated(r.From)}, {S: recClock(r.To)}, {S: units.Cell(float64(r.To-r.From)/1000 + 1)},

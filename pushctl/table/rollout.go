@@ -38,7 +38,7 @@ func stepLines(r *keeperapi.Rollout, step string, s *Step, wide bool, st Style) 
 	if s.Known {
 		took = units.Cell(s.Took.Truncate(time.Second).Seconds())
 	}
-	line := Pad(stepName(step), labelWidth, false) + Pad(stepNodes(r, step, s), 11, false) +
+	line := Pad(stepName(step), labelWidth, false) + Pad(stepNodes(r, step, s), 10, false) + " " +
 		bar(s.Took, soak, s.State) + " " + Pad(took, 5, false)
 	tail := strings.TrimRight("   "+Pad(Safe(s.Figures), 0, false), " ")
 	state := orNone(s.State != "", "  "+s.State)
@@ -93,7 +93,7 @@ func RolloutTerms(id string, r *keeperapi.RolloutStart, now time.Time) string {
 	return s
 }
 
-// stepNodes names the nodes that a step has reached, as many as fit.
+// stepNodes names the first node that a step has reached, and counts the others.
 func stepNodes(r *keeperapi.Rollout, step string, s *Step) string {
 	switch {
 	case step == "all":
@@ -101,10 +101,9 @@ func stepNodes(r *keeperapi.Rollout, step string, s *Step) string {
 	case len(s.Nodes) == 0:
 		return units.Dash
 	case len(s.Nodes) == 1:
-		return Cut(Safe(s.Nodes[0]), 10)
+		return Safe(s.Nodes[0])
 	}
-	more := " +" + units.Count(len(s.Nodes)-1)
-	return Cut(Safe(s.Nodes[0]), 10-len(more)) + more
+	return Safe(s.Nodes[0]) + " +" + units.Count(len(s.Nodes)-1)
 }
 
 // RolloutEnd says how a rollout ended, nothing while it runs.
@@ -219,7 +218,7 @@ func RolloutNodes(i *keeperapi.RolloutInfo, wide bool, st Style) []string {
 	if wide {
 		most = len(i.Reached)
 	}
-	g := &Grid{Columns: []Column{{Head: "NODE", Flex: true}, {Head: "APPLIED"}, {Head: "GUARD"}, {Head: "METRICS", Flex: true}}}
+	g := &Grid{Columns: []Column{{Head: "NODE", Key: true}, {Head: "APPLIED"}, {Head: "GUARD"}, {Head: "METRICS", Flex: true}}}
 	for _, n := range i.Reached[:min(most, len(i.Reached))] {
 		ok, mark := "holds", Good
 		if !n.OK {

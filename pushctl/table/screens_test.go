@@ -166,7 +166,8 @@ func TestScreensFitWhateverTheFigures(t *testing.T) {
 }
 
 func wildUser(r *rand.Rand) []string {
-	u := &pushdapi.UserInfo{Node: wildText(r), Replay: r.IntN(3), Unanswered: r.IntN(2), UnansweredNodes: []string{wildText(r), "gw-3"}}
+	// A longer name of a node is never cut; see TestTablesNeverCutTheNameOfARow.
+	u := &pushdapi.UserInfo{Node: Cut(wildText(r), 8), Replay: r.IntN(3), Unanswered: r.IntN(2), UnansweredNodes: []string{wildText(r), "gw-3"}}
 	for range r.IntN(3) {
 		u.Sessions = append(u.Sessions, pushdapi.UserConn{ConnRow: wildConn(r).ConnRow, Groups: []string{wildText(r), wildText(r)}})
 	}

@@ -76,7 +76,7 @@ func statsHead(st Style) string {
 }
 
 func statsLine(label, now, s1, s10, s100, text string) string {
-	line := Pad(label, statsLabel, false) + Pad(now, statsNow, true) +
+	line := label + " " + Pad(now, statsLabel+statsNow-Width(label)-1, true) +
 		Pad(s1, statsWin, true) + Pad(s10, statsWin, true) + Pad(s100, statsWin, true)
 	if text != "" {
 		line += "  " + text
@@ -155,7 +155,7 @@ func statsInbox(b *pushdapi.Inbox) []string {
 // statsApps tells of each application: its connections, and what they are delivered.
 func statsApps(s *pushdapi.Stats) (lines []string) {
 	for _, a := range s.Apps {
-		lines = append(lines, windows(Cut("app "+Safe(a.Name), statsLabel), units.Count(a.Connections), a.Out, units.Rate, orNone(a.Dropped > 0, units.Count(a.Dropped)+" dropped")))
+		lines = append(lines, windows("app "+Safe(a.Name), units.Count(a.Connections), a.Out, units.Rate, orNone(a.Dropped > 0, units.Count(a.Dropped)+" dropped")))
 		if refused := counts(a.RefusedBy, " "); len(refused) > 0 {
 			lines = append(lines, join("  refused by", refused))
 		}

@@ -33,7 +33,7 @@ func Store(r *health.StoreReport, now time.Time, wide bool, st Style) []string {
 func shardLines(r *health.StoreReport, wide bool, st Style) []string {
 	title := orNone(r.Shard != "", "shard "+Safe(r.Shard)+": ") + Safe(r.Summary) + orNone(r.BytesMax > 0, ", "+units.Plural(r.Messages, "message"))
 	lines := []string{st.Apply(Strong, Cut(title, Columns))}
-	g := &Grid{Columns: []Column{{Head: "NODE", Flex: true}, {Head: "ROLE"}, {Head: "STATE"}, {Head: "BEHIND", Right: true},
+	g := &Grid{Columns: []Column{{Head: "NODE", Key: true}, {Head: "ROLE"}, {Head: "STATE"}, {Head: "BEHIND", Right: true},
 		{Head: "WRITE P99", Right: true}, {Head: "FSYNC", Right: true}, {Head: "FREE DISK", Right: true}}}
 	for i := range r.Replicas {
 		p := &r.Replicas[i]

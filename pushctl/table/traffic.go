@@ -30,7 +30,7 @@ func Traffic(of string, bySize bool, rows []pushdapi.TrafficRow, wide bool, st S
 	if len(rows) == 0 {
 		return []string{none + " since the nodes were started or upgraded"}
 	}
-	g := &Grid{Columns: []Column{{Head: name, Flex: true}}}
+	g := &Grid{Columns: []Column{{Head: name, Key: true}}}
 	if of == pushdapi.TrafficRefusals {
 		g.Columns = append(g.Columns, Column{Head: "CODE"})
 	} else if of == pushdapi.TrafficGroups {

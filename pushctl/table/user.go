@@ -82,7 +82,7 @@ func Gather(user string, answers []*pushdapi.UserInfo) *Whereabouts {
 
 // User renders where somebody is.
 func User(w *Whereabouts, now time.Time, wide bool, st Style) []string {
-	g := &Grid{Columns: []Column{{Head: "NODE", Flex: true}, {Head: "CONN"}, {Head: "PROTO"}, {Head: "SINCE", Right: true}, {Head: "QUEUED", Right: true},
+	g := &Grid{Columns: []Column{{Head: "NODE", Key: true}, {Head: "CONN"}, {Head: "PROTO"}, {Head: "SINCE", Right: true}, {Head: "QUEUED", Right: true},
 		{Head: "BYTES", Right: true}, {Head: "WAIT", Right: true}, {Head: "DROPS", Right: true}, {Head: "GROUPS", Flex: true}}}
 	var notes []string
 	unanswered := 0
