@@ -27,7 +27,7 @@ type optional interface {
 
 // arrange sorts a command line, program name left out. The parser stops at the
 // first word that is no flag; people do not. A flag belongs to the innermost
-// command that has it, whatever its place, so global flags work behind the
+// command or is global, whatever its place, so global flags work behind the
 // command and a command's flags behind its arguments.
 func arrange(app *cli.App, args []string) (*line, error) {
 	l := &line{flags: make([][]string, 1)}
@@ -108,9 +108,10 @@ func (l *line) value(level int, f cli.Flag, name, text string) error {
 	return nil
 }
 
-// find looks a flag up from the innermost command outwards.
+// find looks a flag up in the innermost command, and then among the global flags. A subcommand does not read the
+// flags of its parent.
 func (l *line) find(app *cli.App, name string) (level int, f cli.Flag) {
-	for i := len(l.path); i >= 0; i-- {
+	for _, i := range []int{len(l.path), 0} {
 		flags := app.Flags
 		if i > 0 {
 			flags = l.path[i-1].Flags
@@ -136,9 +137,7 @@ func (l *line) word(app *cli.App, arg string) error {
 	}
 	for _, c := range subs {
 		if c.HasName(arg) {
-			l.path = append(l.path, c)
-			l.flags = append(l.flags, nil)
-			return nil
+			return l.enter(app, c)
 		}
 	}
 	if len(l.path) == 0 && arg == "help" {
@@ -150,6 +149,23 @@ func (l *line) word(app *cli.App, arg string) error {
 		return nil
 	}
 	return unknownCommand(l, subs, arg)
+}
+
+// enter makes c the innermost command, and moves the flags of its parent to it.
+func (l *line) enter(app *cli.App, c *cli.Command) error {
+	var earlier []string
+	if parent := len(l.path); parent > 0 {
+		earlier = l.flags[parent]
+		l.flags[parent] = nil
+	}
+	l.path = append(l.path, c)
+	l.flags = append(l.flags, nil)
+	for _, arg := range earlier {
+		if _, err := l.flag(app, arg, nil); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // sorted is the command line for the parser.

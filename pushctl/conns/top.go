@@ -59,6 +59,9 @@ With --pid or --unit, the command inspects any server on this host by reading th
 				return app.Misuse(err)
 			}
 			q.Select, q.GroupBy = selected, c.String("group-by")
+			if order := column.BucketOrder(q.By); q.GroupBy != "" && order != q.By {
+				return app.Usagef("--by %s cannot rank the totals of --group-by: use --by %s", q.By, order)
+			}
 			nodes, err := o.Clients(c.Context)
 			if err != nil {
 				return err

@@ -53,6 +53,9 @@ With --pid or --unit, the command inspects any server on this host by reading th
 		}, outside.Flags()),
 		BashComplete: app.FirstWord(connsInReach),
 		Action: outside.Or(e.Here(0, 1, func(o *app.Options, c *cli.Context) error {
+			if c.Bool("user") {
+				return app.Usagef("--user needs a pushd node; it cannot be used with --pid or --unit")
+			}
 			d, err := watchTime(c)
 			if err != nil {
 				return err

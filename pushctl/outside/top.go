@@ -29,6 +29,9 @@ type topQuery struct {
 	window, n int
 }
 
+// topOrders returns the values of --by that score knows.
+func topOrders() []string { return []string{"wait", "queued", "bytes", "in", "out", "drain", "rtt"} }
+
 // topDoc is the output of top.
 type topDoc struct {
 	summary
@@ -52,6 +55,8 @@ func Top(o *app.Options, c *cli.Context, every time.Duration) error {
 		return app.Usagef("-n %d: expected at least 1", q.n)
 	case q.by == "drops" || q.by == "lost" || q.by == "peak":
 		return app.Usagef("--by %s: the kernel cannot see messages that a server drops or queues; use --by wait", q.by)
+	case !slices.Contains(topOrders(), q.by):
+		return app.Usagef("--by %s needs a pushd node; with --pid or --unit, choose %s", q.by, app.List(topOrders(), "or"))
 	case c.IsSet("where"):
 		return app.Usagef("--where needs a pushd node; select connections with --port, or filter the output of -o ndjson")
 	}
