@@ -33,7 +33,7 @@ type Grid struct {
 	Rows    [][]Text
 }
 
-// flexMin is the least width a column is cut to.
+// flexMin is the least width a column is cut to. It also keeps the width of its heading.
 const flexMin = 6
 
 // Lines renders headings and rows. A width of 0 is unbounded and shows every
@@ -129,7 +129,7 @@ func (g *Grid) narrow(l *layout, width int, chosen func(Column) bool) {
 	for range l.excess(width) {
 		widest := -1
 		for _, i := range l.show {
-			if chosen(g.Columns[i]) && l.widths[i] > flexMin && (widest < 0 || l.widths[i] > l.widths[widest]) {
+			if chosen(g.Columns[i]) && l.widths[i] > max(flexMin, Width(g.Columns[i].Head)) && (widest < 0 || l.widths[i] > l.widths[widest]) {
 				widest = i
 			}
 		}
