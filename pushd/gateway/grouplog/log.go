@@ -1,6 +1,7 @@
 package grouplog
 
 import (
+	"container/list"
 	"math/rand/v2"
 	"sync"
 	"time"
@@ -39,11 +40,12 @@ type Log struct {
 	base    Position // before the first entry
 	head    Index
 	bytes   int64
-	agreed  bool    // the positions are those of the other gateways. Until then, messages carry none
-	version uint32  // changes when an index comes to mean another message
-	walked  []Index // by loop: the last message that the loop has begun to give to its members
-	used    uint32  // ms clock when the group last had members
-	evicted uint32  // ms clock of the newest message that was dropped for lack of space; 0 for none
+	inClass *list.Element // see sizeClasses, whose lock guards it
+	agreed  bool          // the positions are those of the other gateways. Until then, messages carry none
+	version uint32        // changes when an index comes to mean another message
+	walked  []Index       // by loop: the last message that the loop has begun to give to its members
+	used    uint32        // ms clock when the group last had members
+	evicted uint32        // ms clock of the newest message that was dropped for lack of space; 0 for none
 	search
 
 	imported imported
@@ -74,6 +76,7 @@ func (l *Log) cost(msg slab.Ref) int64 { return int64(l.set.Messages.Meta(msg).L
 func (l *Log) account(n int64) {
 	l.bytes += n
 	l.set.bytes.Add(n)
+	l.set.sizes.move(l, l.bytes-n)
 }
 
 func (l *Log) dropOldest() {
@@ -95,12 +98,17 @@ func (l *Log) dropAll() {
 // shareOfLog keeps one busy group from using the memory of all.
 const shareOfLog = 8
 
+// trim applies the limits of a single log.
 func (l *Log) trim() {
 	count, limit := int(l.set.MessagesMax.Get()), l.set.BytesMax.Get()
-	for len(l.entries) > 0 && (len(l.entries) > count || l.bytes > limit/shareOfLog || l.set.bytes.Load() > limit) {
-		l.evicted = max(1, l.entries[0].at)
-		l.dropOldest()
+	for len(l.entries) > 0 && (len(l.entries) > count || l.bytes > limit/shareOfLog) {
+		l.evictOldest()
 	}
+}
+
+func (l *Log) evictOldest() {
+	l.evicted = max(1, l.entries[0].at)
+	l.dropOldest()
 }
 
 // Overflowed reports whether the log lacks the space for the messages of the given time.

@@ -101,11 +101,13 @@ func (w *world) settle() {
 }
 
 // add logs message n, and returns its tag and its position, if it has one.
-func (g *gateway) add(n int) (Tag, *Position) {
+func (g *gateway) add(n int) (Tag, *Position) { return g.addTo(room, n, uint64(n)) }
+
+func (g *gateway) addTo(group []byte, n int, mark uint64) (Tag, *Position) {
 	tail := fmt.Sprintf(`"data":%d}`, n)
 	msg, b, _ := g.Messages.New(len(tail), slab.Meta{})
 	copy(b, tail)
-	msg, tag := g.Append(room, msg, uint64(n))
+	msg, tag := g.Append(group, msg, mark)
 	defer g.Messages.Release(msg)
 	if tail := g.Messages.Tail(msg); Stamped(tail) {
 		p, _ := ParsePosition(string(tail[len(stampKey):][:positionLen]))
@@ -294,4 +296,31 @@ func TestDroppedLogKeepsNoMessage(t *testing.T) {
 	if g.Messages.Release(msg); tag != 0 || g.Bytes() != 0 {
 		t.Errorf("the tag is %d, and %d bytes are logged", tag, g.Bytes())
 	}
+}
+
+func TestBusyGroupsLeaveTheLogOfAQuietGroup(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const feeds, limit = 20, 40_000
+		g := newWorld(t, 1).gateways[0]
+		for name, value := range map[string]int{"log.size_max": limit, "groups.max": feeds} {
+			if _, err := g.knobs.Set(name, fmt.Sprint(value), "test", ""); err != nil {
+				t.Fatal(err)
+			}
+		}
+		start := g.start()
+		for n := range 5000 {
+			feed := fmt.Sprint("feed", n%feeds)
+			g.Open(feed)
+			g.addTo([]byte(feed), n, uint64(1+n))
+			if n%1000 == 999 {
+				g.add(1 + n/1000)
+			}
+			if g.Bytes() > limit {
+				t.Fatalf("the logs have %d bytes", g.Bytes())
+			}
+		}
+		if got, ok := g.resume(start); !ok || !slices.Equal(got, []int{1, 2, 3, 4, 5}) || g.Bytes() < limit*9/10 {
+			t.Errorf("the quiet group replays %v, %t, and all logs have %d bytes", got, ok, g.Bytes())
+		}
+	})
 }

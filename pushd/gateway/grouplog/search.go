@@ -124,6 +124,7 @@ func (l *Log) answered(r *round, answers [][]byte, exact bool, steady time.Durat
 	copied, version := l.copied, l.version
 	l.cut, l.copied = 0, nil
 	l.mu.Unlock()
+	l.set.enforceBytesMax()
 	l.reportCopied(copied, version, steady)
 	switch {
 	case !again:

@@ -56,6 +56,7 @@ type Set struct {
 	count atomic.Int64
 	bytes atomic.Int64
 
+	sizes   sizeClasses
 	changes handover.Changes
 
 	mu   sync.RWMutex
@@ -105,10 +106,12 @@ func (s *Set) open(group string, limit int64) *Log {
 // Append adds a message to the log of a group, if there is one. It takes over the caller's reference,
 // and returns the message to send in its place. mark names the message on all nodes that get it.
 func (s *Set) Append(group []byte, msg slab.Ref, mark uint64) (slab.Ref, Tag) {
-	if l := s.Of(group); l != nil {
-		return l.append(msg, mark)
+	l := s.Of(group)
+	if l == nil {
+		return msg, 0
 	}
-	return msg, 0
+	defer s.enforceBytesMax()
+	return l.append(msg, mark)
 }
 
 // Joined notes that a loop has its first member of a group. It must not run together with Append.
@@ -177,6 +180,7 @@ func (s *Set) Expire() (unused []string) {
 			l.Search(nil, func() {})
 		}
 	}
+	s.enforceBytesMax()
 	return unused
 }
 

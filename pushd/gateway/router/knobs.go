@@ -61,6 +61,6 @@ func NewKnobs(r *knob.Registry) Knobs {
 		LogMessages: r.Int(knob.Spec{Name: "replay.group_messages_max", Unit: "messages", Risk: knob.Low,
 			Help: `Number of recent messages that are kept for replay in each group with resumable subscriptions. A client that missed more than this number is notified of the loss with a "gap" frame.`}, 1024, 0, 65536),
 		LogBytes: r.Bytes(knob.Spec{Name: "replay.group_bytes_max", Risk: knob.Low,
-			Help: "Memory limit for the replay buffers of all groups. A single group can use at most one eighth of this limit."}, 64<<20, 0, 64<<30),
+			Help: "Memory limit for the replay buffers of all groups. A single group can use at most one eighth of this limit. Beyond the limit, the largest buffers lose their oldest messages."}, 64<<20, 0, 64<<30),
 	}
 }
