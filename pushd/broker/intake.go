@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
@@ -100,7 +101,11 @@ func (in *intake) toMany(s *message.Message) {
 	if s.Retain { // first, so that a subscriber who misses the message finds the value
 		in.keepLast(s, time.Now().UnixMicro())
 	}
-	o := in.deliverToMany(s, msg, in.nextMark())
+	mark := in.nextMark()
+	if in.fleet == nil && in.p.Fleet != nil && in.p.Fleet.Any() {
+		mark = grouplog.Local
+	}
+	o := in.deliverToMany(s, msg, mark)
 	if o == message.Routed { // each loop counts its receivers
 		in.record(s, nil, history.Accepted, push.DropNone)
 	} else {

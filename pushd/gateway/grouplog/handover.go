@@ -16,6 +16,7 @@ type logRecord struct {
 	removed bool     `handover:"16"` // the group has no log any more
 	base    Position `handover:"8"`  // 0 if the log has no positions yet
 	entries []uint64 `handover:"15"` // triples of a message's name, its position and its time
+	localAt uint32   `handover:"17"`
 }
 
 // Track starts to track changes for a successor process. All current logs count as changed.
@@ -44,6 +45,7 @@ func (l *Log) save(to *logRecord, out *slab.Outgoing) {
 		return
 	}
 	to.base = l.base
+	to.localAt = l.localAt
 	to.entries = make([]uint64, 0, 3*len(l.entries))
 	for _, entry := range l.entries {
 		to.entries = append(to.entries, out.Name(entry.msg), uint64(entry.pos), uint64(entry.at))
@@ -72,6 +74,7 @@ func (s *Set) TakeOver(record []byte, in *slab.Incoming) error {
 		return nil
 	}
 	l.base, l.agreed = saved.base, true
+	l.localAt = saved.localAt
 	for e := range slices.Chunk(saved.entries[:len(saved.entries)/3*3], 3) {
 		msg, err := in.Ref(e[0])
 		if err != nil {

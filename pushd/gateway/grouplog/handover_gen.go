@@ -14,6 +14,7 @@ func (r *logRecord) Append(e *handover.Enc) {
 	e.Bool(16, r.removed)
 	e.Uint(8, uint64(r.base))
 	e.List(15, r.entries...)
+	e.Uint(17, uint64(r.localAt))
 }
 
 // Decode sets the fields that a record has, and appends to slices. Byte slices refer to the record.
@@ -30,6 +31,8 @@ func (r *logRecord) Decode(record []byte) (err error) {
 			r.base = Position(f.Uint)
 		case 15:
 			r.entries = f.List(r.entries)
+		case 17:
+			r.localAt = uint32(f.Uint)
 		default:
 			err = cmp.Or(err, f.Unknown())
 		}

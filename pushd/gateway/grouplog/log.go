@@ -46,6 +46,7 @@ type Log struct {
 	walked  []Index       // by loop: the last message that the loop has begun to give to its members
 	used    uint32        // ms clock when the group last had members
 	evicted uint32        // ms clock of the newest message that was dropped for lack of space; 0 for none
+	localAt uint32        // ms clock of the last local message; 0 for none
 	search
 
 	imported imported
@@ -62,13 +63,16 @@ func (l *Log) positionAt(i Index) Position {
 }
 
 // find returns the index of a position. Most clients have a recent position.
-func (l *Log) find(p Position) (Index, bool) {
+func (l *Log) find(p Position) (at Index, ok bool) {
 	for i := l.head; i >= l.first() && l.agreed; i-- {
-		if l.positionAt(i) == p {
+		switch own := l.positionAt(i); {
+		case own == p:
 			return i, true
+		case at == 0 && l.localAt == 0 && own.near(p):
+			at = i
 		}
 	}
-	return 0, false
+	return at, at != 0
 }
 
 func (l *Log) cost(msg slab.Ref) int64 { return int64(l.set.Messages.Meta(msg).Len) + entryCost }
@@ -127,7 +131,11 @@ func (l *Log) append(msg slab.Ref, mark uint64) (slab.Ref, Tag) {
 	}
 	messages, pos := l.set.Messages, l.positionAt(l.head).after(mark)
 	messages.Heard(msg) // subscribers may get a copy, so a retry with the same ID is a duplicate from now on
-	if l.imported.has(mark) {
+	switch {
+	case mark == Local:
+		pos = l.positionAt(l.head).afterLocal()
+		l.localAt = max(1, l.set.Clock())
+	case l.imported.has(mark):
 		return msg, Repeat
 	}
 	if l.agreed {

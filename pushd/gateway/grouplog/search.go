@@ -215,6 +215,7 @@ func (l *Log) adopt(a *answer) {
 		l.dropOldest()
 	}
 	whole := l.first() == l.cut // else the log has overflowed since the cut
+	l.forgetLocal()
 	l.nextVersion()
 	l.base += shift
 	if l.restamp(shift) && whole {

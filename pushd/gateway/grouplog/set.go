@@ -104,7 +104,7 @@ func (s *Set) open(group string, limit int64) *Log {
 }
 
 // Append adds a message to the log of a group, if there is one. It takes over the caller's reference,
-// and returns the message to send in its place. mark names the message on all nodes that get it.
+// and returns the message to send in its place. mark names the message on all nodes that get it, or is Local.
 func (s *Set) Append(group []byte, msg slab.Ref, mark uint64) (slab.Ref, Tag) {
 	l := s.Of(group)
 	if l == nil {
