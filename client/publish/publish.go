@@ -89,8 +89,9 @@ type Publisher struct {
 	room    chan struct{} // holds one per unanswered message
 
 	// Owned by run.
-	node     int // that has answered last
-	bytesMax int // of a request; less than batchBytes after a proxy has refused a request as too large
+	node     int          // that has answered last
+	bytesMax int          // of a request; less than batchBytes after a proxy has refused a request as too large
+	isolated map[int]bool // the nodes that were left since a node last reached the fleet
 
 	mu      sync.Mutex
 	made    int
@@ -105,6 +106,8 @@ type message struct {
 	again bool // a node may have had it
 	store bool // its class is stored
 	done  func(Result, error)
+
+	earlier Result // what the earlier attempts have counted
 }
 
 // New returns a publisher to the nodes of one fleet, such as http://127.0.0.1:7401. It switches to the next URL
@@ -113,7 +116,7 @@ func New(nodes []string, o Options) *Publisher {
 	if len(nodes) == 0 {
 		nodes = []string{""} // messages fail as for any invalid URL
 	}
-	return &Publisher{nodes: nodes, options: o, bytesMax: batchBytes, name: rand.Text()[:12], room: make(chan struct{}, unansweredMax)}
+	return &Publisher{nodes: nodes, options: o, bytesMax: batchBytes, isolated: map[int]bool{}, name: rand.Text()[:12], room: make(chan struct{}, unansweredMax)}
 }
 
 // Send sends a message and returns what became of it. If ctx ends before that is known, the message may

@@ -13,6 +13,7 @@ type lineResult struct {
 	Result
 	Line            int
 	ID, Code, Error string
+	Isolated        bool
 }
 
 const mismatchText = "the node's results belong to other messages, so a proxy has changed the request, and the message may have arrived damaged: " +
@@ -25,6 +26,7 @@ func (p *Publisher) answers(r io.Reader, batch []*message) error {
 	why := errors.New("the response ended unexpectedly")
 	var unchecked []lineResult
 	left := len(batch)
+	mayLeave := len(p.nodes) > 1 && !p.isolated[p.node] // only once, because the others may be down
 	for in, received := bufio.NewReader(r), 0; ; {
 		text, err := in.ReadBytes('\n')
 		if err != nil {
@@ -48,7 +50,7 @@ func (p *Publisher) answers(r io.Reader, batch []*message) error {
 			continue
 		}
 		for _, a := range unchecked {
-			if err := p.apply(a, batch[a.Line-1]); err != nil {
+			if err := p.apply(a, batch[a.Line-1], mayLeave); err != nil {
 				why = err
 			} else {
 				left--
@@ -63,32 +65,46 @@ func (p *Publisher) answers(r io.Reader, batch []*message) error {
 }
 
 // apply settles a message with its result, or returns the reason to send it again.
-func (p *Publisher) apply(a lineResult, m *message) error {
-	switch {
-	case a.Code != "":
+func (p *Publisher) apply(a lineResult, m *message, mayLeave bool) error {
+	if a.Code != "" {
 		p.settle(m, Result{}, &Error{a.Code, a.Error})
-	case a.Dropped["draining"]+a.Dropped["store"] > 0:
-		return errors.New("the node is shutting down or cannot store the message") // no recipient gets it twice
-	case a.Pending > 0 && m.store:
-		return errors.New("the store has not confirmed the message")
-	case a.Dropped["unreachable"] > 0 && !m.again && len(p.nodes) > 1: // only once, because the fault may be a third node's
-		return errors.New("the node does not reach the rest of the fleet")
-	default:
-		r := arrived(a.Result, m.again)
-		// A duplicate says nothing about the first message with its ID.
-		r.NotStored = m.store && r.Stored == 0 && r.Dropped["duplicate"] == 0
-		p.settle(m, r, nil)
+		return nil
 	}
+	if a.Isolated {
+		p.isolated[p.node] = true
+	} else if a.Pending == 0 {
+		clear(p.isolated)
+	}
+	r := m.withEarlier(a.Result)
+	m.earlier = r
+	switch {
+	case r.Dropped["draining"]+r.Dropped["store"] > 0:
+		return errors.New("the node is shutting down or cannot store the message") // no recipient gets it twice
+	case r.Pending > 0 && m.store:
+		return errors.New("the store has not confirmed the message")
+	case a.Isolated && mayLeave:
+		return errors.New("the node does not reach the rest of the fleet")
+	}
+	// A duplicate says nothing about the first message with its ID.
+	r.NotStored = m.store && r.Stored == 0 && r.Dropped["duplicate"] == 0
+	p.settle(m, r, nil)
 	return nil
 }
 
-// arrived counts what a node calls a duplicate of an earlier try as delivered or stored by that.
-func arrived(r Result, again bool) Result {
-	if again {
-		if r.Seq != 0 {
-			r.Stored += r.Dropped["duplicate"]
+// withEarlier adds the recipients that earlier attempts have served. A retry reports them as duplicates, but only one
+// for each user or group, so that number counts only as far as no earlier result has arrived.
+func (m *message) withEarlier(r Result) Result {
+	earlier := &m.earlier
+	r.Delivered += earlier.Delivered
+	r.Absent += earlier.Kept
+	r.Kept += earlier.Kept
+	r.Stored += earlier.Stored
+	if m.again {
+		uncounted := max(0, r.Dropped["duplicate"]-earlier.Delivered-earlier.Kept-earlier.Stored)
+		if r.Seq != 0 || earlier.Stored > 0 {
+			r.Stored += uncounted
 		} else {
-			r.Delivered += r.Dropped["duplicate"]
+			r.Delivered += uncounted
 		}
 		delete(r.Dropped, "duplicate")
 	}

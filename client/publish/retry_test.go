@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 )
@@ -37,18 +38,43 @@ func TestWhichResponsesAreRetried(t *testing.T) {
 	f("stored", response{404, `{"code":"FST_ERR_NOT_FOUND","error":"Not Found"}`}, 1)
 }
 
-func TestUnreachableIsTriedAtOneOtherNode(t *testing.T) {
-	cutOff, delivered := response{200, `{"line":1,"dropped":{"unreachable":1}}`}, response{200, `{"line":1,"delivered":1}`}
-	f := func(nodes []string, responses script, wantDelivered bool) {
+// hosts is a transport that responds with the result of each host, and refuses the other hosts.
+type hosts struct {
+	results map[string]string
+	asked   string
+}
+
+func (h *hosts) RoundTrip(r *http.Request) (*http.Response, error) {
+	h.asked += r.URL.Host
+	result, ok := h.results[r.URL.Host]
+	if !ok {
+		return nil, syscall.ECONNREFUSED
+	}
+	return &http.Response{StatusCode: http.StatusOK, Body: io.NopCloser(strings.NewReader(`{"line":1,` + result + "}\n"))}, nil
+}
+
+func TestPublisherLeavesOnlyANodeThatIsCutOff(t *testing.T) {
+	f := func(nodes string, results map[string]string, wantAsked string, delivered, unreachable int) {
 		t.Helper()
 		synctest.Test(t, func(t *testing.T) {
-			got, err := New(nodes, Options{Transport: &responses}).Send(t.Context(), Message{User: "ann"})
-			if err != nil || (got.Delivered == 1) != wantDelivered || len(responses) > 0 {
-				t.Errorf("%v: got %+v, %v, with %d responses left", nodes, got, err, len(responses))
+			var urls []string
+			for _, node := range nodes {
+				urls = append(urls, "http://"+string(node))
+			}
+			transport := &hosts{results: results}
+			p := New(urls, Options{Transport: transport})
+			got, err := p.Send(t.Context(), Message{Group: "news"})
+			_, second := p.Send(t.Context(), Message{Group: "news"})
+			if err != nil || second != nil || transport.asked != wantAsked || got.Delivered != delivered || got.Dropped["unreachable"] != unreachable {
+				t.Errorf("%v: asked %s, and got %+v, %v, %v", results, transport.asked, got, err, second)
 			}
 		})
 	}
-	f([]string{"http://a", "http://b"}, script{cutOff, delivered}, true)
-	f([]string{"http://a", "http://b"}, script{cutOff, cutOff}, false)
-	f([]string{"http://a"}, script{cutOff}, false)
+	const partial, cutOff = `"delivered":6,"dropped":{"unreachable":1}`, `"delivered":6,"dropped":{"unreachable":1},"isolated":true`
+	f("abc", map[string]string{"a": partial}, "aa", 6, 1) // a third node has failed
+	f("abc", map[string]string{"a": cutOff, "b": `"delivered":12,"dropped":{"duplicate":1}`}, "abb", 18, 0)
+	f("abc", map[string]string{"a": cutOff, "b": `"delivered":12,"dropped":{"unreachable":1}`}, "abb", 18, 1)
+	f("a", map[string]string{"a": cutOff}, "aa", 6, 1)
+	f("abc", map[string]string{"a": `"dropped":{"unreachable":1},"isolated":true`}, "abcaa", 0, 1) // the last survivor
+	f("ab", map[string]string{"a": `"delivered":3,"dropped":{"draining":1}`, "b": `"delivered":1,"dropped":{"duplicate":2}`}, "abb", 4, 0)
 }

@@ -19,7 +19,7 @@ func TestResultHasTheSeqOfAStoredMessage(t *testing.T) {
 }
 
 func TestRetryOfAStoredMessageCountsAsStored(t *testing.T) {
-	if r := arrived(Result{Seq: 7, Dropped: map[string]int{"duplicate": 1}}, true); r.Stored != 1 || r.Delivered != 0 || r.Dropped != nil {
+	if r := (&message{again: true}).withEarlier(Result{Seq: 7, Dropped: map[string]int{"duplicate": 1}}); r.Stored != 1 || r.Delivered != 0 || r.Dropped != nil {
 		t.Errorf("%+v", r)
 	}
 }

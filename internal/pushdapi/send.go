@@ -62,6 +62,9 @@ type PublishResult struct {
 	Code  string `json:"code,omitempty"`  // of a line that was refused: one stable word
 	Error string `json:"error,omitempty"` // with done: why not all lines were accepted
 	Done  bool   `json:"done,omitempty"`  // last line; counts are of the whole stream
+
+	// Isolated says, with results=each, that the message is unreachable because this node is cut off from most others.
+	Isolated bool `json:"isolated,omitempty" added:"8"`
 }
 
 // UserInfo is the answer to GET /v1/users/{u}.

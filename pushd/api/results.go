@@ -151,7 +151,7 @@ func (t totals) since(old *totals) totals {
 
 // line reports one line for ?results=each. Unless the line was refused, it adds the outcomes since the previous line.
 // Only a live stream gets the result at once. Otherwise many results share a write.
-func (w *results) line(r pushdapi.PublishResult) {
+func (w *results) line(r pushdapi.PublishResult, fleet broker.Fleet) {
 	w.mu.Lock()
 	w.now.lines++
 	now := w.read()
@@ -159,6 +159,7 @@ func (w *results) line(r pushdapi.PublishResult) {
 	w.sent, d.Pending = now, w.receipt.Pending()
 	if r.Code == "" {
 		r.Result = broker.Result(d.Counts)
+		r.Isolated = d.Dropped[push.DropUnreachable] > 0 && fleet != nil && fleet.CutOff()
 	} else {
 		w.bad++
 	}

@@ -327,7 +327,7 @@ func (s *stream) refuse(number uint64, err error) {
 	s.out.Reject(isOversize(err))
 	if s.results.each { // the batch is empty, and writing the result may block
 		s.out.End()
-		s.results.line(refused(number, err))
+		s.results.line(refused(number, err), nil)
 		return
 	}
 	s.results.badLine(number, err)
@@ -342,5 +342,5 @@ func (s *stream) answer(number uint64, id string) {
 		s.out.Await(ctx)
 		cancel()
 	}
-	s.results.line(pushdapi.PublishResult{Line: number, ID: id}) // blocks while the publisher does not read
+	s.results.line(pushdapi.PublishResult{Line: number, ID: id}, s.p.broker.Fleet) // blocks while the publisher does not read
 }

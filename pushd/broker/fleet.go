@@ -28,6 +28,8 @@ type Fleet interface {
 	SharedUsers() *partition.Set
 	// Idle reports whether all these messages have an outcome.
 	Idle() bool
+	// CutOff reports whether most nodes are silent, so that a publisher is probably better served by another node.
+	CutOff() bool
 	// Announce is described at conn.Others.
 	Announce(users, groups []string, done func(confirmed bool)) (waits bool)
 	// Attend reports joins and leaves to the groups' owners; false if this node has never had a peer.

@@ -77,12 +77,13 @@ interface Waiting {
   id: string;
   until: number;
   again: boolean; // a node may have had it
+  earlier?: Result; // what the earlier attempts have counted
   store: boolean; // its class is stored
   resolve: (result: Result) => void;
   reject: (error: Error) => void;
 }
 
-interface Answer extends Partial<Result> { line?: number; id?: string; code?: string; error?: string }
+interface Answer extends Partial<Result> { line?: number; id?: string; code?: string; error?: string; isolated?: boolean }
 
 /** A prefix for ids that no other publisher has. Jest's jsdom and React Native lack `crypto.randomUUID`. */
 const uniqueName = (): string =>
@@ -100,6 +101,7 @@ export function publisher(nodes: string | string[], options: Options = {}): Publ
 class Sender {
   readonly #waiting = new Set<Waiting>();
   readonly #flushing = new Set<{ atMost: number; resolve: () => void }>();
+  readonly #isolated = new Set<number>(); // the nodes that were left since a node last reached the fleet
   readonly #name = uniqueName();
   #bytesAtOnce = bytesAtOnce; // less after a proxy has refused a request as too large
   #sent = 0;
@@ -139,6 +141,7 @@ class Sender {
         await withTimeout(patienceMs / 3, signal => this.#post(batch, signal));
         tries = 0;
       } catch (error) {
+        if (batch[0] && !this.#waiting.has(batch[0])) tries = 0; // some messages have a result
         for (const message of batch) message.again = true;
         this.#wrongAddresses = 0;
         this.#node = (this.#node + 1) % this.nodes.length;
@@ -185,6 +188,7 @@ class Sender {
   /** A refusal has no id, so it counts only when a later id, or the number of results, shows that no line was lost. */
   async #readResults(batch: Waiting[], answer: Response): Promise<void> {
     const unchecked: [Waiting, Answer][] = [];
+    const mayLeave = this.nodes.length > 1 && !this.#isolated.has(this.#node); // only once, because the others may be down
     let end = "the response ended unexpectedly", received = 0;
     await eachLine(answer, text => {
       const { line, id, ...result } = JSON.parse(text) as Answer;
@@ -199,19 +203,23 @@ class Sender {
         return;
       }
       unchecked.push([message, result]);
-      if (id || received === batch.length) for (const checked of unchecked.splice(0)) end = this.#apply(...checked) ?? end;
+      if (id || received === batch.length) for (const checked of unchecked.splice(0)) end = this.#apply(...checked, mayLeave) ?? end;
     });
     if (batch.some(message => this.#waiting.has(message))) throw new Error(end);
   }
 
   /** Settles a message with its result, or returns the reason to send it again. */
-  #apply(message: Waiting, { code, error, ...result }: Answer): string | undefined {
-    if (result.dropped?.["store"] ?? result.dropped?.["draining"]) return "the node is shutting down or cannot store the message"; // no recipient gets it twice
-    if (message.store && result.pending) return "the store has not confirmed the message";
-    // Only once, because the fault may be that of a third node.
-    if (result.dropped?.["unreachable"] && !message.again && this.nodes.length > 1) return "the node does not reach the rest of the fleet";
-    this.#settle(message, code ? failure(code, String(error)) : markNotStored(arrived(result, message.again), message));
-    return undefined;
+  #apply(message: Waiting, { code, error, isolated, ...counts }: Answer, mayLeave: boolean): string | undefined {
+    const result = withEarlier(counts, message), { dropped = {} } = result;
+    if (isolated) this.#isolated.add(this.#node);
+    else if (!code && !result.pending) this.#isolated.clear();
+    const retry = dropped["store"] ?? dropped["draining"] ? "the node is shutting down or cannot store the message" // no recipient gets it twice
+      : message.store && result.pending ? "the store has not confirmed the message"
+      : isolated && mayLeave ? "the node does not reach the rest of the fleet"
+      : undefined;
+    if (retry) message.earlier = result;
+    else this.#settle(message, code ? failure(code, String(error)) : markNotStored(result, message));
+    return retry;
   }
 
   /** Rejects the messages if the refusal is final, and throws if another attempt may work. */
@@ -265,12 +273,24 @@ async function withTimeout(ms: number, work: (signal: AbortSignal) => Promise<vo
   }
 }
 
-/** What a node calls a duplicate of an earlier try was delivered or stored by that. */
-function arrived({ delivered = 0, dropped = {}, ...result }: Partial<Result>, again: boolean): Result {
+/**
+ * Adds the recipients that earlier attempts have served. A retry reports them as duplicates, but only one for each user or
+ * group, so that number counts only as far as no earlier result has arrived.
+ */
+function withEarlier({ delivered = 0, dropped = {}, ...rest }: Partial<Result>, { again, earlier }: Waiting): Result {
   const { duplicate = 0, ...others } = dropped;
-  if (!again || !duplicate) return { delivered, ...result, ...Object.keys(dropped).length && { dropped } };
-  const counts = result.seq ? { delivered, stored: (result.stored ?? 0) + duplicate } : { delivered: delivered + duplicate };
-  return { ...result, ...counts, ...Object.keys(others).length && { dropped: others } };
+  const result: Result = { delivered, ...rest };
+  const add = (field: "delivered" | "absent" | "kept" | "stored", n: number): void => {
+    if (n > 0) result[field] = (result[field] ?? 0) + n;
+  };
+  const { delivered: served = 0, kept = 0, stored = 0 } = earlier ?? {};
+  add("delivered", served);
+  add("absent", kept);
+  add("kept", kept);
+  add("stored", stored);
+  if (again) add(result.seq ?? stored ? "stored" : "delivered", duplicate - served - kept - stored);
+  const left = again ? others : dropped;
+  return Object.keys(left).length ? { ...result, dropped: left } : result;
 }
 
 /** A duplicate says nothing about the first message with its id. */

@@ -161,16 +161,24 @@ test("results must belong to their messages", async () => {
   await f([a, refusal, { done: true, error: "the body ended early" }], "ok ok ok"); // two lines had become one
 });
 
-test("a message that does not reach the fleet is tried at one other node", async () => {
-  const asked = async (nodes: string[]): Promise<string[]> => {
-    const hosts: string[] = [];
+test("the publisher leaves a node only if that node is cut off, and keeps the counts", async () => {
+  const f = async (nodes: string, results: Record<string, object>, wantAsked: string, want: object): Promise<void> => {
+    let asked = "";
     const fetch: typeof globalThis.fetch = url => {
-      hosts.push(new URL(url as string).host);
-      return Promise.resolve(new Response('{"line":1,"dropped":{"unreachable":1}}\n'));
+      const { host } = new URL(url as string);
+      asked += host;
+      return host in results ? Promise.resolve(new Response(JSON.stringify({ line: 1, ...results[host] }) + "\n")) : Promise.reject(new Error("refused"));
     };
-    assert.deepEqual(await publisher(nodes, { fetch }).send({ user: "ann", data: 1 }), { delivered: 0, dropped: { unreachable: 1 } });
-    return hosts;
+    const push = publisher(Array.from(nodes, node => `http://${node}`), { fetch });
+    assert.deepEqual(await push.send({ group: "news", data: 1 }), want);
+    await push.send({ group: "news", data: 2 });
+    assert.equal(asked, wantAsked);
   };
-  assert.deepEqual(await asked(["http://a", "http://b", "http://c"]), ["a", "b"]);
-  assert.deepEqual(await asked(["http://a"]), ["a"]);
+  const partial = { delivered: 6, dropped: { unreachable: 1 } }, cutOff = { ...partial, isolated: true };
+  await f("abc", { a: partial }, "aa", partial); // a third node has failed
+  await f("abc", { a: cutOff, b: { delivered: 12, dropped: { duplicate: 1 } } }, "abb", { delivered: 18 });
+  await f("abc", { a: cutOff, b: { delivered: 12, dropped: { unreachable: 1 } } }, "abb", { delivered: 18, dropped: { unreachable: 1 } });
+  await f("a", { a: cutOff }, "aa", partial);
+  await f("abc", { a: { delivered: 0, dropped: { unreachable: 1 }, isolated: true } }, "abcaa", { delivered: 0, dropped: { unreachable: 1 } }); // the last survivor
+  await f("ab", { a: { delivered: 3, dropped: { draining: 1 } }, b: { delivered: 1, dropped: { duplicate: 2 } } }, "abb", { delivered: 4 });
 });

@@ -232,6 +232,9 @@ func (*Fleet) Any() bool { return true }
 
 func (*Fleet) Idle() bool { return true }
 
+// CutOff implements broker.Fleet.
+func (*Fleet) CutOff() bool { return false }
+
 func (*Fleet) Attend([]router.Arrival) bool { return true }
 
 // SendOrder implements broker.Fleet.

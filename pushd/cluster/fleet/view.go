@@ -8,3 +8,9 @@ func (f *Fleet) View(fn func(*view.View)) {
 	defer f.mu.Unlock()
 	fn(f.view)
 }
+
+// CutOff is described at view.View.
+func (f *Fleet) CutOff() (cutOff bool) {
+	f.View(func(v *view.View) { cutOff = v.CutOff() })
+	return cutOff
+}

@@ -60,3 +60,19 @@ func (v *View) CheckIsolation(linked bool) Isolation {
 	}
 	return reason
 }
+
+// CutOff reports whether the nodes that have fallen silent are a majority of the fleet. Unlike CheckIsolation, it does
+// not wait, so it can also be true for a node that has survived a power failure of the others.
+func (v *View) CutOff() bool {
+	responding, silent := 1, 0
+	for _, m := range v.members {
+		switch n := v.nodes[m.name]; {
+		case m.left || n != nil && n.refused:
+		case m.Unresponsive():
+			silent++
+		default:
+			responding++
+		}
+	}
+	return silent > responding
+}

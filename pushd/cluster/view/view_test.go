@@ -76,6 +76,26 @@ func TestReadiness(t *testing.T) {
 	}, Unlinked, 0, 0)
 }
 
+func TestCutOff(t *testing.T) {
+	f := func(peers, silent, refusing int, want bool) {
+		t.Helper()
+		x := newFixture(peers)
+		for i, m := range x.members[:silent+refusing] {
+			x.LinkDown(m)
+			x.SetRefused(m.name, i < refusing)
+		}
+		if x.CutOff() != want {
+			t.Errorf("of %d peers, %d are silent and %d refuse connections: cut off is %t", peers, silent, refusing, !want)
+		}
+	}
+	f(2, 2, 0, true)
+	f(4, 3, 0, true)
+	f(2, 1, 0, false)
+	f(1, 1, 0, false)
+	f(2, 0, 2, false)
+	f(2, 1, 1, false)
+}
+
 func TestDroppedNodeMayHaveClients(t *testing.T) {
 	f := func(what string, event func(*fixture), nodes, dropped int) {
 		t.Helper()
