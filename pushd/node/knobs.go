@@ -105,7 +105,7 @@ func newKnobs(connsMax int64) knobs {
 		closed: r.Int(knob.Spec{Name: "stats.closed_max", Unit: "connections", Risk: knob.Low, Acts: knob.Restart,
 			Help: `Number of closed connections that the node remembers for each close reason. The command "pushctl closed" lists them.`}, 1024, 16, 65536),
 		drain: r.Duration(knob.Spec{Name: "drain.window", Risk: knob.Medium,
-			Help: "Period over which a node gradually closes its connections when it shuts down. During a drain, this is also how long each client has to disconnect after it is asked to. A node of a fleet drains before it shuts down, and accepts connections for up to twice this time."}, 5*time.Second, 0, 10*time.Minute),
+			Help: "Period over which a node gradually closes its connections when it shuts down. During a drain, this is also how long each client has to disconnect after it is asked to. A node of a fleet drains before it shuts down, and accepts connections for one and a half times this period."}, 5*time.Second, 0, 10*time.Minute),
 	}
 }
 

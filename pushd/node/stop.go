@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"errors"
+	"sync"
 	"syscall"
 	"time"
 
@@ -57,10 +58,13 @@ func (n *Node) shutDown(ctx context.Context) error {
 	}
 	n.releaseOwned(ctx)
 	n.nodeInfo.Gather(ctx)
-	if !alone {
-		window = n.drainer.BeforeStop(ctx, window)
+	var early sync.WaitGroup
+	if !alone && window > 0 {
+		early.Go(func() { n.handOn(ctx) }) // in case the process is killed before leaveFleet has finished
+		window = n.drainer.BeforeStop(ctx, begin, window)
 	}
 	n.loops.Drain(ctx, window, conns.UsableCores())
+	early.Wait()
 	n.leaveFleet(ctx)
 	n.tuner.Close()
 	n.recorder.Close("the node stopped")
@@ -102,10 +106,7 @@ func (n *Node) releaseOwned(ctx context.Context) (reclaim func()) {
 // for the outcomes of the accepted ones: without the links, a message could neither reach its receivers nor cause a gap.
 func (n *Node) leaveFleet(ctx context.Context) {
 	if n.fleet != nil {
-		given, left := n.fleet.HandOn(ctx, n.shared.Router.IdleUsers)
-		if given+left > 0 {
-			n.log.Info("offered the replay buffers of absent users to the other nodes", "users", given, "lost", left)
-		}
+		n.handOn(ctx)
 	}
 	n.shared.Router.End()
 	if n.fleet == nil || !n.fleet.Any() {
@@ -116,6 +117,14 @@ func (n *Node) leaveFleet(ctx context.Context) {
 	defer cancel()
 	if n.publish.Hold(ctx) == nil {
 		n.publish.Release()
+	}
+}
+
+// handOn gives the group logs, and the replay buffers of the users without a connection, to the other nodes.
+func (n *Node) handOn(ctx context.Context) {
+	given, left := n.fleet.HandOn(ctx, n.shared.Router.IdleUsers)
+	if given+left > 0 {
+		n.log.Info("offered the replay buffers of absent users to the other nodes", "users", given, "lost", left)
 	}
 }
 

@@ -8,31 +8,28 @@ import (
 // BeforeStop drains a stopping node that still accepts connections. A load balancer needs several failed health checks
 // to notice the stop, and an EventSource that it sends to a closed port never tries again.
 //
-// The clients are asked during one window, and closed during the next. A balancer without health checks keeps sending
-// more, so BeforeStop then returns in any case. Its result is the window for closing the remaining connections.
-func (d *Drainer) BeforeStop(ctx context.Context, window time.Duration) (rest time.Duration) {
+// BeforeStop returns one and a half windows after began, when the node's health check began to fail. Each client is
+// closed half a window after it was asked to leave. The result is the window for closing the clients that have arrived
+// meanwhile. By default all this takes 8.5 s, because container runtimes kill a process after 10 s.
+func (d *Drainer) BeforeStop(ctx context.Context, began time.Time, window time.Duration) (rest time.Duration) {
 	if deadline, ok := ctx.Deadline(); ok {
-		window = min(window, time.Until(deadline)/4)
+		window = min(window, time.Until(deadline)/3)
 	}
 	clients := d.c.Clients()
 	if clients == 0 || window <= 0 {
 		return max(0, window)
 	}
-	ctx, stop := context.WithTimeout(ctx, 2*window)
-	o := &order{notice: func() time.Duration { return window }, begin: time.Now(), of: clients, stop: stop, ended: make(chan struct{})}
-	o.Rate = float64(clients) / window.Seconds()
+	notice := window / 2
+	asking := max(window-time.Since(began), window/5) // the steps before this one can take seconds
+	ctx, stop := context.WithTimeout(ctx, asking+notice)
+	o := &order{notice: func() time.Duration { return notice }, begin: time.Now(), of: clients, stop: stop, ended: make(chan struct{})}
+	o.Rate = float64(clients) / asking.Seconds()
 	d.mu.Lock()
 	d.order = o
 	d.mu.Unlock()
-	go d.run(ctx, o) // ended by Stop
+	go d.run(ctx, o) // ends with ctx
 	defer d.Stop()
-
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
-	lastReconnect := window * 3 / 2 // of the first clients
-	for ctx.Err() == nil && (d.c.Clients() > 0 || time.Since(o.begin) < lastReconnect) {
-		<-tick.C
-	}
+	<-ctx.Done()
 	return window / 5
 }
 

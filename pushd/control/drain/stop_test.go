@@ -5,7 +5,25 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 )
+
+// HAProxy needs up to 7 s to notice a stop, and a container runtime kills the process after 10 s.
+func TestStopFitsBetweenTheBalancerAndTheContainerRuntime(t *testing.T) {
+	for _, earlier := range []time.Duration{0, 3 * time.Second} {
+		synctest.Test(t, func(t *testing.T) {
+			ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+			defer cancel()
+			d := New(Config{Loops: &figures.Loops{}, Clients: func() int64 { return 100 }, Prepare: func(context.Context) {}})
+			began := time.Now().Add(-earlier)
+			rest := d.BeforeStop(ctx, began, 5*time.Second)
+			if open := time.Since(began); open <= 7*time.Second || open+rest > 8500*time.Millisecond {
+				t.Errorf("after steps of %v, the port stays open for %v, and the last clients for %v more", earlier, open, rest)
+			}
+		})
+	}
+}
 
 func TestAwaitClientsLeavesTimeToStop(t *testing.T) {
 	f := func(clients int64, cores float64, leaveAfter, want time.Duration) {
