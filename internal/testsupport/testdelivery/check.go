@@ -26,12 +26,7 @@ func (r *Report) problem(kind string, details func() string) {
 
 // Check finds losses, duplicates, wrong order, wrong recipients, delays and needless gaps.
 func (h *History) Check() Report {
-	k := &checker{History: h, report: Report{Counts: map[string]int{}}, byName: map[Name][]int{}, reached: map[delivery]bool{}}
-	for number := range h.Messages {
-		for _, name := range h.Messages[number].To {
-			k.byName[name] = append(k.byName[name], number)
-		}
-	}
+	k := h.newChecker()
 	for i := range h.Clients {
 		c := k.newClientCheck(i)
 		c.checkArrivals()
@@ -47,6 +42,16 @@ type checker struct {
 	report  Report
 	byName  map[Name][]int    // message numbers
 	reached map[delivery]bool // stored messages that a client has received
+}
+
+func (h *History) newChecker() *checker {
+	k := &checker{History: h, report: Report{Counts: map[string]int{}}, byName: map[Name][]int{}, reached: map[delivery]bool{}}
+	for number := range h.Messages {
+		for _, name := range h.Messages[number].To {
+			k.byName[name] = append(k.byName[name], number)
+		}
+	}
+	return k
 }
 
 type delivery struct {

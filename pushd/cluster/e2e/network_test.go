@@ -17,7 +17,9 @@ import (
 )
 
 // mapPort forwards a port of the test's host to target, as NAT does, and returns its address.
-func mapPort(t testing.TB, target string) string {
+func mapPort(t testing.TB, target string) string { return forward(t, "tcp", target) }
+
+func forward(t testing.TB, network, target string) string {
 	l, err := net.Listen("tcp", "10.77.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -26,7 +28,7 @@ func mapPort(t testing.TB, target string) string {
 	pipe := func(to, from net.Conn) { _, _ = io.Copy(to, from); to.Close() }
 	go func() { // ends with the listener, and each pipe with its node
 		for in, err := l.Accept(); err == nil; in, err = l.Accept() {
-			if out, err := net.Dial("tcp", target); err != nil {
+			if out, err := net.Dial(network, target); err != nil {
 				in.Close()
 			} else {
 				go pipe(in, out)
