@@ -19,7 +19,7 @@ const (
 	waitKnob, oldWaitKnob   = "publish.queue_wait", "publish.inbox_wait"
 )
 
-// mixedFleet starts one keeper, a node of this build and a node of the last release.
+// mixedFleet starts one keeper, a node of this build and a node of release 0.2.0.
 // An empty program means the keeper of this build.
 func mixedFleet(t *testing.T, program string) (*keepers, []*node) {
 	t.Helper()

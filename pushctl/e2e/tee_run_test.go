@@ -146,7 +146,7 @@ func tries(t *testing.T, from, to, control *node, takes time.Duration) *report {
 	return &r
 }
 
-// Production and control run the last release, and the shadow
+// Production and control run release 0.2.0, and the shadow
 // this one.
 func TestTeeOldAndNew(t *testing.T) {
 	t.Parallel()
