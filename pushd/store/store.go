@@ -46,7 +46,7 @@ type Writer interface {
 	// Follow adds a group to a user's follows or removes it, and returns all of them.
 	// The error is ErrFollows, ErrOtherShard or ErrUnavailable.
 	Follow(ctx context.Context, user, group string, in bool) ([]string, error)
-	// Following returns the groups that any user follows.
+	// Following returns the groups that any user follows, with every change that was confirmed before.
 	Following(ctx context.Context, user string) ([]string, error)
 }
 
@@ -135,7 +135,10 @@ type Ask struct {
 	// Came is Last at the time when a client without a position connected. The client gets the
 	// messages after it even if another client has acknowledged them.
 	Came uint64
-	Got  func(*Batch) // called once, from another goroutine
+	// Confirmed is a position up to which a Look must be complete, even if the node has not reached it. It may be 0.
+	Confirmed uint64
+
+	Got func(*Batch) // called once, from another goroutine
 	// Canceled, if not nil, becomes true when the response is no longer needed. The store may then answer ErrCanceled.
 	Canceled *atomic.Bool
 }
@@ -157,6 +160,7 @@ type Batch struct {
 	Waiting  int64     // the number of messages after From
 	Parked   int64     // the messages that were parked since the last acknowledgement or, with a position, by this read
 	More     bool      // there may be messages after the last one
+	Lags     bool      // with More: the replica that was read lacks a message up to Ask.Confirmed
 	Missed   bool      // a message after From may have been deleted
 	Rewound  bool      // the store ends before Ask.After: it was lost or restored. Only From is set, to where to continue
 	Restored bool      // with Rewound: the position is from before the restore of a backup, and From applies only to this request

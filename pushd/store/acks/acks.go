@@ -192,13 +192,22 @@ func (t *Table) Fault() error {
 // Load returns the cursors of users, with this node's unwritten changes. A user who has acknowledged nothing has
 // the zero cursor. It reads any replica, so a change from another node may be missing for a moment.
 func (t *Table) Load(ctx context.Context, users ...string) (map[string]Cursor, error) {
+	return t.load(ctx, users, t.fromReplica)
+}
+
+// LoadFromLeader is like Load, but includes every change that another node has confirmed. It costs the store more.
+func (t *Table) LoadFromLeader(ctx context.Context, users ...string) (map[string]Cursor, error) {
+	return t.load(ctx, users, t.fromLeader)
+}
+
+func (t *Table) load(ctx context.Context, users []string, read func(context.Context, []string) (map[string]record, error)) (map[string]Cursor, error) {
 	cursors := make(map[string]Cursor, len(users))
 	for _, user := range users { // first, because a write may finish during the read
 		if c, ok := t.unwritten(user); ok {
 			cursors[user] = c
 		}
 	}
-	records, err := t.fromReplica(ctx, users)
+	records, err := read(ctx, users)
 	for user, r := range records {
 		c, ok := cursors[user]
 		if !ok || c.Seq < r.Seq {

@@ -29,9 +29,8 @@ func mayExpire(i *jetstream.StreamInfo) bool {
 // pollBytesMax is more than a store takes between two polls.
 const pollBytesMax = 512 << 20
 
-// oldest returns the position of the oldest message, which may have changed since the last poll.
-func (r *Reader) oldest(ctx context.Context) (first uint64, err error) {
-	info := r.log.Info()
+// oldest returns the position of the oldest message, which may have changed since the stream had this state.
+func (r *Reader) oldest(ctx context.Context, info *jetstream.StreamInfo) (first uint64, err error) {
 	mayHaveFilled := r.log.Head() > info.State.LastSeq && info.Config.MaxBytes < 2*pollBytesMax
 	if !mayExpire(info) && !mayHaveFilled {
 		return info.State.FirstSeq, nil

@@ -41,8 +41,8 @@ func (r *Reader) CacheAll(ctx context.Context) (bytes int, err error) {
 func (r *Reader) FetchUpto(ctx context.Context, user string, after, upto uint64) *store.Batch {
 	p := &part{subject: streams.MessageSubject(false, []byte(user)), at: after, upto: upto, bytesMax: batchBytes}
 	q := &request{parts: []*part{p}, upto: upto, got: &store.Batch{From: after}}
-	err := errors.Join(r.fetch(ctx, q.parts), r.finish(ctx, q, limitsOf(r.log.Info())))
-	q.got.Err = err
+	info, err := r.fetch(ctx, q.parts)
+	q.got.Err = errors.Join(err, r.finish(ctx, q, limitsOf(info)))
 	return q.got
 }
 

@@ -86,7 +86,7 @@ func (r *Reader) mayHaveLost(q *request) bool {
 
 // reread replaces the messages of a part by those that the store has now after a position.
 func (r *Reader) reread(ctx context.Context, p *part, after uint64) error {
-	*p = part{subject: p.subject, upto: p.upto, since: p.since, bytesMax: p.bytesMax, at: max(after, p.since)}
+	*p = part{subject: p.subject, upto: p.upto, since: p.since, bytesMax: p.bytesMax, exact: p.exact, at: max(after, p.since)}
 	r.readCopy(ctx, []*part{p})
 	if err := r.readRange(ctx, r.currentCache(), p); err != nil {
 		return err
@@ -175,6 +175,7 @@ func (q *request) merge() {
 	got := q.got
 	if q.All == nil {
 		got.Messages, got.More = q.parts[0].messages, q.parts[0].more || q.parts[0].lags
+		got.Lags = q.parts[0].lags && q.Confirmed > 0
 		return
 	}
 	upto := q.upto

@@ -102,6 +102,9 @@ func nextQueries(parts []*part) [][]byte {
 func (r *Reader) readRange(ctx context.Context, c *cache, p *part) error {
 	for {
 		wanted := max(1, batchMessages-len(p.messages))
+		if p.exact { // checkLag needs the position of the last message, so a backlog of the usual limit is read to its end
+			wanted += batchMessages
+		}
 		count := min(wanted, r.heap.admit(logBytes(c, p)))
 		left, err := r.client.GetRange(ctx, p.subject, p.at, count, max(1, p.bytesMax-p.bytes), func(d streams.Direct) {
 			c.charge(p.at, d.Seq, p.waiting > 0)
@@ -111,6 +114,7 @@ func (r *Reader) readRange(ctx context.Context, c *cache, p *part) error {
 		if left == 0 || count == wanted || p.full() {
 			p.waiting += int64(left)
 			p.more = p.more || left > 0
+			p.beyond = left > 0
 			return err
 		}
 	}
@@ -124,7 +128,7 @@ func (r *Reader) checkLag(ctx context.Context, parts []*part) {
 	var unsure []*part
 	var upto uint64
 	for _, p := range parts {
-		p.lags = !p.more && p.at < p.upto && !isSet(p.canceled)
+		p.lags = (!p.more || p.exact && !p.beyond) && p.at < p.upto && !isSet(p.canceled)
 		if p.lags {
 			unsure = append(unsure, p)
 			upto = max(upto, p.upto)
@@ -136,7 +140,7 @@ func (r *Reader) checkLag(ctx context.Context, parts []*part) {
 	// After an error, the remaining parts count as lagging, and their clients read again.
 	_ = r.client.GetManyFromLeader(ctx, streams.Messages, nextQueries(unsure), func(i int, _ []byte, next uint64) {
 		p := unsure[i]
-		p.lags = next != 0
+		p.lags = next != 0 && (!p.exact || next <= p.upto)
 		if p.lags {
 			p.at = next - 1
 		}

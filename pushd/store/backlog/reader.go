@@ -115,22 +115,6 @@ func (r *Reader) Read(a store.Ask) bool {
 	}
 }
 
-// Look returns messages that are not to be delivered; see store.Ask.Look.
-func (r *Reader) Look(ctx context.Context, a store.Ask) (*store.Batch, error) {
-	got := make(chan *store.Batch, 1)
-	a.Look = true
-	a.Got = func(b *store.Batch) { got <- b }
-	if !r.log.Ready() || !r.Read(a) {
-		return nil, store.ErrUnavailable
-	}
-	select {
-	case b := <-got:
-		return b, b.Err
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-}
-
 // Report adds the metrics of reads and losses to f.
 func (r *Reader) Report(f *pushdapi.Inbox) {
 	c := &r.count
@@ -204,12 +188,13 @@ func (r *Reader) serve(ctx context.Context, asks []store.Ask) {
 		hasPosition = hasPosition || len(q.parts) > 0 && q.got.From > 0
 	}
 	err := r.startAtFollows(ctx, requests)
+	info := r.log.Info()
 	if err == nil {
-		err = r.fetch(ctx, parts)
+		info, err = r.fetch(ctx, parts)
 	}
-	limits := limitsOf(r.log.Info())
+	limits := limitsOf(info)
 	if err == nil && hasPosition {
-		limits.first, err = r.oldest(ctx)
+		limits.first, err = r.oldest(ctx, info)
 	}
 	for _, p := range parts {
 		limits.first = max(limits.first, p.copied.first)

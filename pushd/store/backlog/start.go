@@ -2,6 +2,7 @@ package backlog
 
 import (
 	"context"
+	"maps"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/acks"
@@ -22,18 +23,7 @@ type request struct {
 
 // begin finds the position from which each request reads. It answers the requests that have no valid position.
 func (r *Reader) begin(ctx context.Context, asks []store.Ask) []*request {
-	var users []string
-	first := r.log.Info().State.FirstSeq
-	for _, a := range asks {
-		if a.Floor || isForUser(a) && a.After > 0 && a.After+1 < first {
-			users = append(users, a.To)
-		}
-	}
-	var cursors map[string]acks.Cursor
-	err := store.ErrUnavailable
-	if r.log.Ready() {
-		cursors, err = r.cursors.Load(ctx, users...)
-	}
+	cursors, err := r.loadCursors(ctx, asks)
 	var requests []*request
 	for _, a := range asks {
 		if err != nil && a.Floor || !r.log.Ready() {
@@ -58,6 +48,30 @@ func (r *Reader) begin(ctx context.Context, asks []store.Ask) []*request {
 		requests = append(requests, q)
 	}
 	return requests
+}
+
+// loadCursors returns the acknowledgements that decide where requests start.
+func (r *Reader) loadCursors(ctx context.Context, asks []store.Ask) (map[string]acks.Cursor, error) {
+	if !r.log.Ready() {
+		return nil, store.ErrUnavailable
+	}
+	var users, exactUsers []string
+	first := r.log.Info().State.FirstSeq
+	for _, a := range asks {
+		switch {
+		case a.Floor && a.Confirmed > 0:
+			exactUsers = append(exactUsers, a.To)
+		case a.Floor || isForUser(a) && a.After > 0 && a.After+1 < first:
+			users = append(users, a.To)
+		}
+	}
+	cursors, err := r.cursors.Load(ctx, users...)
+	if err != nil || len(exactUsers) == 0 {
+		return cursors, err
+	}
+	exact, err := r.cursors.LoadFromLeader(ctx, exactUsers...)
+	maps.Copy(cursors, exact)
+	return cursors, err
 }
 
 func isForUser(a store.Ask) bool { return !a.Group && a.All == nil }
@@ -86,7 +100,7 @@ func (r *Reader) startAtCursor(q *request, cursor acks.Cursor) error {
 
 // addParts adds a part for each user or group that may have messages after the start.
 func (r *Reader) addParts(q *request) {
-	q.upto = r.log.Head()
+	q.upto = max(r.log.Head(), q.Confirmed)
 	var subjects []string
 	if q.All == nil {
 		subjects = []string{streams.MessageSubject(q.Group, []byte(q.To))}
@@ -97,7 +111,8 @@ func (r *Reader) addParts(q *request) {
 		}
 	}
 	for _, subject := range subjects {
-		q.parts = append(q.parts, &part{subject: subject, at: q.got.From, upto: q.upto, toEnd: q.Look, bytesMax: batchBytes / len(subjects), canceled: q.Canceled})
+		q.parts = append(q.parts, &part{subject: subject, at: q.got.From, upto: q.upto, toEnd: q.Look && q.Confirmed == 0, exact: q.Confirmed > 0,
+			bytesMax: batchBytes / len(subjects), canceled: q.Canceled})
 	}
 }
 

@@ -67,12 +67,6 @@ func (g *Gateway) FollowsKnown(user string) bool {
 	return g.records.loaded.Load() && !g.cache.awaits(user)
 }
 
-// Following implements store.Writer.
-func (g *Gateway) Following(ctx context.Context, user string) ([]string, error) {
-	record, _, err := g.client.FollowsOf(ctx, user)
-	return record.Groups, err
-}
-
 // Spread is like StoreNode.Spread.
 func (g *Gateway) Spread(ctx context.Context, user string) bool {
 	return g.spread(ctx, user, g.config.Node)

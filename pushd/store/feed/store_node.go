@@ -55,11 +55,6 @@ func (s *StoreNode) Follows(user string) []string { return s.table.of(s.secret.S
 // FollowsKnown implements store.Reader.
 func (s *StoreNode) FollowsKnown(string) bool { return s.records.loaded.Load() }
 
-// Following implements store.Writer.
-func (s *StoreNode) Following(_ context.Context, user string) ([]string, error) {
-	return s.Follows(user), nil
-}
-
 // Spread waits until the user's other nodes have applied the user's follows. If it is false, the caller must ask every node.
 func (s *StoreNode) Spread(ctx context.Context, user string) bool { return s.spread(ctx, user) }
 

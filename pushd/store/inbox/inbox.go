@@ -80,7 +80,6 @@ type Feed interface {
 	WhenSubscribed(a store.Ask, read func(store.Ask) bool) bool
 
 	Follow(ctx context.Context, user, group string, in bool) ([]string, error)
-	Following(ctx context.Context, user string) ([]string, error)
 	Follows(user string) []string
 	FollowsKnown(user string) bool
 	Spread(ctx context.Context, user string) bool

@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
 // Read implements store.Reader.
@@ -32,7 +33,13 @@ func (b *Inbox) Follow(ctx context.Context, user, group string, in bool) ([]stri
 	return b.Feed.Follow(ctx, user, group, in)
 }
 
-// Following implements store.Writer.
+// Following implements store.Writer. It asks the leader, because the node's own table can lack the newest change.
 func (b *Inbox) Following(ctx context.Context, user string) ([]string, error) {
-	return b.Feed.Following(ctx, user)
+	if b.Client.Replicas > 1 {
+		if _, err := b.Client.ConfirmedEnd(ctx, streams.Follows); err != nil {
+			return nil, err
+		}
+	}
+	record, _, err := b.Client.FollowsOf(ctx, user)
+	return record.Groups, err
 }

@@ -63,6 +63,9 @@ func NewReplicas(t testing.TB, disks ...int64) (s *Server, replicas []*engine.En
 	return s, replicas, dirs
 }
 
+// ConnectTo makes the server's later clients connect to another replica.
+func (s *Server) ConnectTo(replica *engine.Engine) { s.at = replica.Addr() }
+
 func (s *Server) open(c engine.Config) *engine.Engine {
 	s.t.Helper()
 	c.Log = slog.New(slog.DiscardHandler)

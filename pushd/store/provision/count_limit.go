@@ -150,7 +150,11 @@ func (p *Provisioner) updateMessages(ctx context.Context, old *jetstream.StreamI
 	}
 	want = was.changedTo(limit, old).appliedTo(continuing(old, want))
 	if want.MaxMsgsPerSubject < old.Config.MaxMsgsPerSubject {
-		return p.lowerServerLimit(ctx, old, want)
+		announced, err := p.announceLimit(ctx, old, limit)
+		if err != nil {
+			return nil, err
+		}
+		return p.lowerServerLimit(ctx, announced, want)
 	}
 	info, err := p.replace(ctx, old, want)
 	if err != nil || limit < was.Current {
@@ -174,6 +178,18 @@ func (p *Provisioner) takeOverCount(ctx context.Context, info *jetstream.StreamI
 		return info
 	}
 	return changed
+}
+
+// announceLimit makes readers report a gap for every backlog above a limit, and deletes nothing. The replicas apply a new
+// configuration independently, so a follower can delete messages while the leader still reports the old limit.
+func (p *Provisioner) announceLimit(ctx context.Context, old *jetstream.StreamInfo, limit int64) (*jetstream.StreamInfo, error) {
+	if old.Config.Replicas <= 1 {
+		return old, nil
+	}
+	l := CountLimitOf(old)
+	l.Before = min(l.Before, limit)
+	l.Upto = old.State.LastSeq + 1
+	return p.replace(ctx, old, l.appliedTo(old.Config))
 }
 
 // lowerServerLimit gives a stream a configuration with which the server keeps fewer messages per user.

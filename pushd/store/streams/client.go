@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"sync"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -51,8 +52,9 @@ type Client struct {
 	Config
 	JS jetstream.JetStream
 
-	replies replies
-	opening singleflight.Group // see openJobs
+	replies    replies
+	opening    singleflight.Group // see openJobs
+	endQueries sync.Map           // an *endQuery for each stream
 }
 
 // New returns a Client. The streams need not exist yet.
