@@ -75,6 +75,11 @@ func (e *Engine) serve(ctx context.Context) error {
 				} else if err := errors.Join(e.answerDamage(), e.answerAbsent(), e.answerPosition()); err != nil {
 					e.cfg.Log.Warn("cannot respond when other replicas ask whether this replica is damaged or complete", "err", err)
 				}
+				if e.cfg.Store.Copies == "" && o.SyncAlways {
+					if err := e.answerDeletions(); err != nil {
+						e.cfg.Log.Warn("cannot delete stored messages together, so each deletion syncs the disk", "err", err)
+					}
+				}
 				if e.cfg.Store.Brings() {
 					e.bringing.Store(true)
 					e.tasks.Go(func() { e.bring(e.cfg.Store.Brought) })

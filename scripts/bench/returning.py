@@ -53,13 +53,13 @@ class Process:
 
 
 class Node(Process):
-    def __init__(self, options: argparse.Namespace, folder: Path, number: int) -> None:
+    def __init__(self, options: argparse.Namespace, folder: Path, number: int, *flags: str) -> None:
         self.port, self.state = 17500 + 10 * number, folder / str(number)
         self.group = Group("store-%d" % number, options.memory << 20)
         keeper = ["--keeper", "127.0.0.1:17490"] if number else ["--keeper-api", "127.0.0.1:17490", "--keeper-raft", "127.0.0.1:17491"]
         self.command = [options.pushd, "--auth", "none", "--listen", "127.0.0.1:%d" % self.port, "--private", "127.0.0.1:%d" % (self.port + 1),
                         "--admin-socket", "%s.sock" % self.state, "--state-dir", str(self.state), "--node-name", "n%d" % number,
-                        "--log-level", "error", "--inbox", str(options.replicas), *keeper]
+                        "--log-level", "error", "--inbox", str(options.replicas), *keeper, *flags]
         self.start()
 
     def start(self) -> None:

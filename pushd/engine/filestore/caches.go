@@ -22,11 +22,7 @@ func LimitCaches(s *server.Server, limit uint64) (err error) {
 	if err := checkVersion(server.VERSION); err != nil {
 		return err
 	}
-	defer func() {
-		if failure := recover(); failure != nil { // reflect panics if a field is missing or has another type
-			err = fmt.Errorf("cannot reach the server's file stores: %v", failure)
-		}
-	}()
+	defer recoverTo(&err)
 	for _, store := range fileStores(s) {
 		var state server.StreamState
 		store.Addr().Interface().(server.StreamStore).FastState(&state)
@@ -46,23 +42,40 @@ func LimitCaches(s *server.Server, limit uint64) (err error) {
 
 // fileStores returns the fileStore of each open stream that is on disk.
 func fileStores(s *server.Server) (stores []reflect.Value) {
+	for _, stream := range openStreams(s) {
+		if store := fileStoreOf(stream); store.IsValid() {
+			stores = append(stores, store)
+		}
+	}
+	return stores
+}
+
+// openStreams returns the streams by name.
+func openStreams(s *server.Server) map[string]reflect.Value {
 	account := reflect.ValueOf(s.GlobalAccount()).Elem()
 	var owner reflect.Value
 	withLock(mutexOf(account).RLocker(), func() { owner = field(account, "js").Elem() })
 	if !owner.IsValid() { // JetStream is off
 		return nil
 	}
-	var streams []reflect.Value
-	withLock(mutexOf(owner).RLocker(), func() { streams = pointedTo(field(owner, "streams")) })
-	for _, stream := range streams {
-		withLock(mutexOf(stream).RLocker(), func() {
-			store, ok := field(stream, "store").Interface().(server.StreamStore)
-			if ok && store.Type() == server.FileStorage {
-				stores = append(stores, reflect.ValueOf(store).Elem())
-			}
-		})
-	}
-	return stores
+	streams := map[string]reflect.Value{}
+	withLock(mutexOf(owner).RLocker(), func() {
+		for name, stream := range field(owner, "streams").Seq2() {
+			streams[name.String()] = stream.Elem()
+		}
+	})
+	return streams
+}
+
+// fileStoreOf returns the zero Value unless the stream is on disk.
+func fileStoreOf(stream reflect.Value) (files reflect.Value) {
+	withLock(mutexOf(stream).RLocker(), func() {
+		store, ok := field(stream, "store").Interface().(server.StreamStore)
+		if ok && store.Type() == server.FileStorage {
+			files = reflect.ValueOf(store).Elem()
+		}
+	})
+	return files
 }
 
 // blocksOf returns the settings and the msgBlocks of a fileStore.
@@ -73,7 +86,7 @@ func blocksOf(store reflect.Value) (config server.FileStoreConfig, blocks []refl
 	return config, blocks
 }
 
-// pointedTo returns the structs of a slice or map of pointers.
+// pointedTo returns the structs of a slice of pointers.
 func pointedTo(pointers reflect.Value) (structs []reflect.Value) {
 	for _, pointer := range pointers.Seq2() {
 		structs = append(structs, pointer.Elem())
@@ -89,6 +102,13 @@ func field(owner reflect.Value, name string) reflect.Value {
 
 func mutexOf(owner reflect.Value) *sync.RWMutex {
 	return field(owner, "mu").Addr().Interface().(*sync.RWMutex)
+}
+
+// recoverTo must be deferred. Package reflect panics if a field is missing or has another type.
+func recoverTo(err *error) {
+	if failure := recover(); failure != nil {
+		*err = fmt.Errorf("cannot reach the server's file stores: %v", failure)
+	}
 }
 
 // withLock calls use while it holds a lock, which it also releases after a panic.

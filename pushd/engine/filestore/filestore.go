@@ -1,9 +1,10 @@
-// Package filestore limits the memory that the NATS server spends on the blocks of a large stream.
+// Package filestore limits the memory that the NATS server spends on the blocks of a large stream, and the syncs that it
+// spends on deletions.
 //
 // The server keeps the index of each block that it has read for two minutes. It reads every block after a crash, and
 // while the read copy is built, so a full store would need 750 MB. Its file store has a setting for that time, but the
-// server does not expose it. This package therefore uses private functions and fields of the server. It changes only how
-// long caches last. TestServerVersion in pushd/store/natsformat lists what to check before the server is updated.
+// server does not expose it. This package therefore uses private functions and fields of the server.
+// TestServerVersion in pushd/store/natsformat lists what to check before the server is updated.
 package filestore
 
 import (
@@ -26,7 +27,7 @@ const checkedVersion = "2.15.3"
 
 func checkVersion(version string) error {
 	if version != checkedVersion {
-		return fmt.Errorf("pushd was built with nats-server %s, and can limit the memory only of %s", version, checkedVersion)
+		return fmt.Errorf("pushd was built with nats-server %s, but its access to the file store needs %s", version, checkedVersion)
 	}
 	return nil
 }

@@ -29,6 +29,7 @@ func TestServerVersion(t *testing.T) {
 - filestore.go: indexCacheBuf and gatherLost still allocate for each position that a damaged record skips; otherwise delete CutOff and NeedsSalvage
 - jetstream.go and jetstream_cluster.go: the folders of streams and Raft groups, and the stream configuration (config.go)
 - filestore.go and stream.go: the signatures of newFileStoreWithCreatedAndMode and Stop, and the settings that a stream passes (pushd/engine/filestore)
+- filestore.go and stream.go: every write holds isolateMu, and deleteMsg and updateDurabilitySettingsLocked do what Delete does (pushd/engine/filestore)
 - raft.go: the file of members, without which the server starts a new cluster (natsformat.go)
 - the texts in texts.go, and that every write error is logged
 - reload.go: a reload closes routes before it enables JetStream (pushd/engine/reopen.go)`, server.VERSION, checkedVersion)

@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/store/surplus"
 )
 
@@ -46,21 +47,36 @@ const BlockInterval = 50 * time.Millisecond
 func (c *Client) DeleteSome(ctx context.Context, state *jetstream.StreamState, messages surplus.List, perBlock time.Duration) (rest surplus.List, err error) {
 	began := time.Now()
 	blockLen := max(1, BlockBytes*state.Msgs/max(1, state.Bytes))
-	var bodies [][]byte
+	var positions []uint64
 	for _, m := range messages {
-		if len(bodies) == deletionsMax || m.Seq > messages[0].Seq+blockLen {
+		if len(positions) == deletionsMax || m.Seq > messages[0].Seq+blockLen {
 			break
 		}
-		bodies = append(bodies, deletionOf(m.Seq))
+		positions = append(positions, m.Seq)
 	}
-	err = c.pipeline(ctx, deletionsMax, requestsTo(deletePrefix+Messages, bodies), func(_ int, m *nats.Msg) error { return deletionError(m) })
-	if err != nil {
+	if err := c.deleteMessages(ctx, positions); err != nil {
 		return messages, err
 	}
-	rest = messages[len(bodies):]
+	rest = messages[len(positions):]
 	if len(rest) > 0 {
 		passed := min(blockLen, rest[0].Seq-messages[0].Seq)
 		Sleep(ctx, perBlock*time.Duration(passed)/time.Duration(blockLen)-time.Since(began))
 	}
 	return rest, nil
+}
+
+// deleteMessages avoids a sync for each deletion. Replicas need no help with that, because they sync only their Raft log.
+func (c *Client) deleteMessages(ctx context.Context, positions []uint64) error {
+	if c.Replicas == 1 && !c.External {
+		soon, cancel := context.WithTimeout(ctx, UpdateTimeout)
+		defer cancel()
+		if engine.DeleteTogether(soon, c.Conn, Messages, positions) == nil {
+			return nil
+		}
+	}
+	bodies := make([][]byte, len(positions))
+	for i, seq := range positions {
+		bodies[i] = deletionOf(seq)
+	}
+	return c.pipeline(ctx, deletionsMax, requestsTo(deletePrefix+Messages, bodies), func(_ int, m *nats.Msg) error { return deletionError(m) })
 }
