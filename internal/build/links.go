@@ -9,6 +9,9 @@ func CanLink(a, b string) bool {
 	return min(x, y) != 2 || max(x, y) <= 3
 }
 
+// Precedes reports whether version a belongs to an earlier release than b. It is false for a version of another form.
+func Precedes(a, b string) bool { return release(a) != 0 && release(a) < release(b) }
+
 // release returns 1000 times the major number plus the minor number, or 0.
 func release(version string) int {
 	var major, minor int

@@ -57,6 +57,8 @@ type Peers struct {
 	Origin string `json:"origin,omitempty"`
 	// Removed names the nodes that must be dropped even if they respond.
 	Removed []string `json:"removed,omitempty"`
+	// Leaving names the hosts whose removal is in progress.
+	Leaving []string `json:"leaving,omitempty"`
 	// TrustRevision is the Bundle.Revision that a host should have.
 	TrustRevision uint64 `json:"trust_revision,omitempty"`
 	// Stores has the shard of each store node, including those that are down and no longer in List.

@@ -123,7 +123,8 @@ const removedFor = 10 * 60 * 1000
 
 // follow takes the secrets and the removed nodes from the replicated state.
 func (p *peers) follow(t *state.Trust, now keeperapi.Time) {
-	keys := keeperapi.Peers{Secret: t.Secret.Current, Accepted: t.Secret.Others(), SecretStep: t.Secret.Step, Origin: t.Origin, TrustRevision: t.Revision}
+	keys := keeperapi.Peers{Secret: t.Secret.Current, Accepted: t.Secret.Others(), SecretStep: t.Secret.Step, Origin: t.Origin, TrustRevision: t.Revision,
+		Leaving: t.Leaving()}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	remove := func(name string, at keeperapi.Time) {
@@ -143,7 +144,8 @@ func (p *peers) follow(t *state.Trust, now keeperapi.Time) {
 			remove(r.Name, r.At)
 		}
 	}
-	p.changed = p.changed || keys.Secret != p.keys.Secret || keys.SecretStep != p.keys.SecretStep || keys.TrustRevision != p.keys.TrustRevision
+	p.changed = p.changed || keys.Secret != p.keys.Secret || keys.SecretStep != p.keys.SecretStep || keys.TrustRevision != p.keys.TrustRevision ||
+		!slices.Equal(keys.Leaving, p.keys.Leaving)
 	p.keys = keys
 }
 

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/keeper/state"
 )
 
 // social is a node that is told of others, and gives signs of life.
@@ -130,4 +131,20 @@ func TestNextLeaderIsToldTheSecret(t *testing.T) {
 		time.Sleep(DefaultTiming().Lease)
 		first.knows("gw-1@a:1 gw-3@c:1")
 	})
+}
+
+func TestNodesLearnOfARemovalInProgress(t *testing.T) {
+	var p peers
+	trust := &state.Trust{Hosts: map[string]state.Host{"gw-3": {Applicant: keeperapi.Applicant{Name: "gw-3", Hash: "hash"}}}}
+	f := func(leaving []state.Departure, want string) {
+		t.Helper()
+		trust.Roster.Leaving = leaving
+		p.changed = false
+		p.follow(trust, 0)
+		if got := strings.Join(p.keys.Leaving, " "); got != want || !p.changed {
+			t.Errorf("the list names %q, want %q; it is sent again: %v", got, want, p.changed)
+		}
+	}
+	f([]state.Departure{{Hash: "hash"}}, "gw-3")
+	f(nil, "")
 }

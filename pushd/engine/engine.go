@@ -20,6 +20,7 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go"
+	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/signal"
@@ -69,6 +70,9 @@ type Store struct {
 	Opening func()
 	// Blanks are subjects whose messages mean nothing, each with more than its stream takes in a second.
 	Blanks map[string]int
+	// Portable returns the limit per subject and the metadata with which every release can open a stream; see
+	// MakePortable. It may be nil.
+	Portable func(jetstream.StreamConfig) jetstream.StreamConfig
 	// Resumed skips the verification before the start: the previous process has just closed the
 	// streams for an upgrade, and the other nodes are waiting.
 	Resumed bool

@@ -96,6 +96,9 @@ func (e *Engine) checkClosed(ctx context.Context) (dir string, err error) {
 	if err := errors.Join(s.Format.FinishWipe(filepath.Join(s.Dir, dirAlone)), s.Format.FinishWipe(filepath.Join(s.Dir, dirTogether)), s.shrink()); err != nil {
 		return "", err
 	}
+	if err := s.undoPortable(); err != nil {
+		e.cfg.Log.Warn("cannot rewrite the store's configuration, so this start may be slow: check the disk", "err", err)
+	}
 	if dir, err = s.dirOf(); err != nil {
 		return "", err
 	}

@@ -49,6 +49,13 @@ func (n *Node) Upgrade(by string, tell func(step string)) (u pushdapi.UpgradeSte
 	if err := upgrade.CheckPath(binary, n.member.Alone()); err != nil {
 		return u, err
 	}
+	undo := func() {}
+	if upgrade.NeedsRollback(binary) {
+		undo, err = n.rollback().Prepare(tell)
+		if err != nil {
+			return u, n.upgradeFailed(err)
+		}
+	}
 	n.checker.Pause(true) // a successor would take a check for a client
 	defer n.checker.Pause(false)
 	n.drainer.Stop() // a successor would not continue a rebalance
@@ -67,9 +74,8 @@ func (n *Node) Upgrade(by string, tell func(step string)) (u pushdapi.UpgradeSte
 		Done:       func() { close(n.successor.finished) },
 	})
 	if err != nil {
-		n.log.Error("upgrade failed, nothing has changed", "err", err)
-		n.journal.Note(timeline.Event{Kind: timeline.KindUpgrade, Text: "upgrade failed", Detail: err.Error()})
-		return u, fmt.Errorf("%w; the node keeps running unchanged", err)
+		undo()
+		return u, n.upgradeFailed(err)
 	}
 	n.admin.EndProbes()
 	n.successor.pid = u.PID
@@ -77,6 +83,13 @@ func (n *Node) Upgrade(by string, tell func(step string)) (u pushdapi.UpgradeSte
 	u.Seconds = time.Since(begin).Seconds()
 	n.log.Info("handed over to the new process", "pid", u.PID, "connections", u.Connections, "silence_s", u.SilenceSeconds, "took_s", u.Seconds)
 	return u, nil
+}
+
+// upgradeFailed records the error, because a signal has no caller to return it to.
+func (n *Node) upgradeFailed(err error) error {
+	n.log.Error("upgrade failed, nothing has changed", "err", err)
+	n.journal.Note(timeline.Event{Kind: timeline.KindUpgrade, Text: "upgrade failed", Detail: err.Error()})
+	return fmt.Errorf("%w; the node keeps running unchanged", err)
 }
 
 // Left is closed when another process has taken over. This process should then call Stop and exit.

@@ -19,14 +19,23 @@ func CheckPath(binary string, alone bool) error {
 	if alone {
 		return nil
 	}
+	version := versionOf(binary)
+	if build.CanLink(version, build.Version) {
+		return nil
+	}
+	return fmt.Errorf("pushd %s and %s cannot run in one fleet: switch all nodes to release 0.3.0 first", version, build.Version)
+}
+
+// versionOf returns "" for a binary that does not run, which the handover reports.
+func versionOf(binary string) string {
 	ctx, cancel := context.WithTimeout(context.Background(), versionTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, binary, "--version")
 	cmd.WaitDelay = time.Second
-	out, _ := cmd.Output() // the handover reports a binary that does not run
+	out, _ := cmd.Output()
 	words := strings.Fields(string(out))
-	if len(words) < 2 || build.CanLink(words[1], build.Version) {
-		return nil
+	if len(words) < 2 {
+		return ""
 	}
-	return fmt.Errorf("pushd %s and %s cannot run in one fleet: switch all nodes to release 0.3.0 first", words[1], build.Version)
+	return words[1]
 }

@@ -218,7 +218,7 @@ func (p *Peers) publish(now keeperapi.Peers) {
 	old, _ := p.told.Get()
 	same := now.Placement == old.Placement && now.Secret == old.Secret && now.SecretStep == old.SecretStep &&
 		now.TrustRevision == old.TrustRevision && now.Partial == old.Partial && maps.Equal(now.Stores, old.Stores) && slices.Equal(now.List, old.List) &&
-		now.Current == old.Current && reflect.DeepEqual(now.Record, old.Record)
+		now.Current == old.Current && slices.Equal(now.Leaving, old.Leaving) && reflect.DeepEqual(now.Record, old.Record)
 	if !same || len(dropped) != len(p.dropped) {
 		p.dropped = dropped
 		p.save(&now)

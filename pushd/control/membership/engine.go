@@ -17,6 +17,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/follow"
 	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/store/natsformat"
+	"github.com/pushfleet/pushfleet/pushd/store/provision"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
@@ -45,7 +46,7 @@ func (m *Member) buildEngine() error {
 	me.Settings = m.c.Node.OwnSettings()
 	me.Shard, me.Region = f.Shard, m.c.Node.Keeper.LabelMap()["region"]
 	m.dir = &directory{node: m.c.Node, log: m.c.Log, store: engine.Store{Format: natsformat.Format{}, Node: m.c.Node.NodeName,
-		Dir: m.storeDir(), Sync: m.c.Node.InboxSync(), Blanks: streams.Blanks(), Resumed: m.c.Successor, Brought: m.wake}}
+		Dir: m.storeDir(), Sync: m.c.Node.InboxSync(), Blanks: streams.Blanks(), Portable: provision.WithServerLimit, Resumed: m.c.Successor, Brought: m.wake}}
 	if !m.c.Successor {
 		m.dir.started = time.Now()
 	}
@@ -395,7 +396,11 @@ func (m *Member) closeEngine() {
 	delete(m.life.delays, storelife.Count) // the last messages are counted at once
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
-	if err := e.Close(ctx); err != nil {
+	err := e.Close(ctx)
+	if leaving, upgraded := m.c.Leaving(); err == nil && leaving && !upgraded && m.dir.inUse() {
+		err = m.dir.store.MakePortable()
+	}
+	if err != nil {
 		m.c.Log.Error("the embedded NATS server did not shut down cleanly", "err", err)
 	}
 	m.damageCount = e.DamageCount()

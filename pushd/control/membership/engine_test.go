@@ -17,7 +17,7 @@ func TestEngineShutsDownCleanlyAfterAUserHasTimedOut(t *testing.T) {
 		t.Fatal(err)
 	}
 	var log strings.Builder
-	m := &Member{c: Config{Log: slog.New(slog.NewTextHandler(&log, nil))}}
+	m := &Member{c: Config{Log: slog.New(slog.NewTextHandler(&log, nil)), Leaving: func() (_, _ bool) { return false, false }}}
 	m.open.Store(e)
 	m.ends = append(m.ends, func(ctx context.Context) { <-ctx.Done() })
 	m.closeEngine()

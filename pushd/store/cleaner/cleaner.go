@@ -39,6 +39,9 @@ type Cleaner struct {
 	log    *msglog.Log
 	copy   *readcopy.Copy
 	wake   chan struct{}
+	turn   chan struct{} // held during a pass
+
+	presence presence
 
 	written  atomic.Int64 // bytes that no pass has searched
 	found    atomic.Int64 // bytes of surplus that a pass has found, and not deleted yet
@@ -48,7 +51,7 @@ type Cleaner struct {
 
 // New returns a Cleaner.
 func New(client *streams.Client, log *msglog.Log, readCopy *readcopy.Copy) *Cleaner {
-	return &Cleaner{client: client, log: log, copy: readCopy, wake: make(chan struct{}, 1)}
+	return &Cleaner{client: client, log: log, copy: readCopy, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
 }
 
 // Wake must be called after each poll of the log's state. It does not wait.
@@ -112,8 +115,24 @@ func (c *Cleaner) Run(ctx context.Context) {
 	}
 }
 
+// InCharge reports whether this node cleans the shard at present.
+func (c *Cleaner) InCharge() bool { return c.inCharge.Load() }
+
 // Clean makes one pass over the messages that the node has read.
-func (c *Cleaner) Clean(ctx context.Context) error {
+func (c *Cleaner) Clean(ctx context.Context) error { return c.pass(ctx, space.blockInterval) }
+
+// CleanNow is Clean without pauses between the blocks.
+func (c *Cleaner) CleanNow(ctx context.Context) error {
+	return c.pass(ctx, func(space, int64) time.Duration { return 0 })
+}
+
+func (c *Cleaner) pass(ctx context.Context, blockInterval func(s space, written int64) time.Duration) error {
+	select {
+	case c.turn <- struct{}{}:
+		defer func() { <-c.turn }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 	began, reconnects := c.log.Began(), c.client.Conn.Stats().Reconnects
 	written, upto := c.written.Load(), c.log.Last()
 	info, err := c.checkLog(ctx, upto)
@@ -133,7 +152,7 @@ func (c *Cleaner) Clean(ctx context.Context) error {
 			return errInterrupted
 		}
 		rest := found.Between(max(1, c.log.Info().State.FirstSeq)-1, math.MaxInt64)
-		rest, err = c.client.DeleteSome(ctx, &info.State, rest, spaceOf(info).blockInterval(c.written.Load()))
+		rest, err = c.client.DeleteSome(ctx, &info.State, rest, blockInterval(spaceOf(info), c.written.Load()))
 		if err != nil {
 			return err
 		}

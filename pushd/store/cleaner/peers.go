@@ -25,28 +25,69 @@ func appliesSubject(node string) string {
 	return string(streams.AppendName([]byte(appliesPrefix), []byte(node)))
 }
 
+// presence is the node's subscription to its appliesSubject.
+type presence struct {
+	mu           sync.Mutex
+	node         string
+	subscription *streams.Subscription // nil before Serve, and while the node has withdrawn
+	ended        bool
+}
+
 // Serve listens to the other nodes until ctx is done. node is the name of this node.
 func (c *Cleaner) Serve(ctx context.Context, node string) error {
 	if c.client.External {
 		return nil
 	}
-	handlers := map[string]nats.MsgHandler{
-		appliesSubject(node): func(m *nats.Msg) { _ = m.Respond(nil) }, // the other node asks again
-		subjectCleaned: func(m *nats.Msg) {
-			var cleaned readcopy.Cleaned
-			if json.Unmarshal(m.Data, &cleaned) == nil {
-				c.copy.NoteCleaned(cleaned)
-			}
-		},
-	}
-	for subject, handle := range handlers {
-		subscription, err := c.client.Subscribe(subject, handle)
-		if err != nil {
-			return err
+	passes, err := c.client.Subscribe(subjectCleaned, func(m *nats.Msg) {
+		var cleaned readcopy.Cleaned
+		if json.Unmarshal(m.Data, &cleaned) == nil {
+			c.copy.NoteCleaned(cleaned)
 		}
-		context.AfterFunc(ctx, subscription.Close)
+	})
+	if err != nil {
+		return err
 	}
-	return nil
+	c.presence.node = node
+	context.AfterFunc(ctx, func() {
+		passes.Close()
+		c.presence.mu.Lock()
+		c.presence.ended = true
+		c.presence.mu.Unlock()
+		c.Withdraw()
+	})
+	return c.Rejoin()
+}
+
+// Withdraw makes this node look like one that does not skip surplus messages, also to itself.
+func (c *Cleaner) Withdraw() {
+	p := &c.presence
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.subscription != nil {
+		p.subscription.Close()
+		p.subscription = nil
+	}
+}
+
+// Rejoin undoes Withdraw.
+func (c *Cleaner) Rejoin() error {
+	p := &c.presence
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.subscription != nil || p.ended {
+		return nil
+	}
+	subscription, err := c.client.Subscribe(appliesSubject(p.node), func(m *nats.Msg) { _ = m.Respond(nil) }) // the other node asks again
+	if err == nil {
+		p.subscription = subscription
+	}
+	return err
+}
+
+// IsAbsentFrom reports whether a node is known to run no cleaner, because it is older, has withdrawn or is down.
+func (c *Cleaner) IsAbsentFrom(ctx context.Context, node string) bool {
+	_, err := c.client.Conn.RequestWithContext(ctx, appliesSubject(node), nil)
+	return errors.Is(err, nats.ErrNoResponders)
 }
 
 // AllApplyCount reports whether all these nodes confirm that they skip surplus messages.
@@ -86,7 +127,7 @@ func (c *Cleaner) isInCharge(ctx context.Context, info *jetstream.StreamInfo) bo
 		if node == c.client.Conn.ConnectedServerName() {
 			return true
 		}
-		if _, err := c.client.Conn.RequestWithContext(ctx, appliesSubject(node), nil); !errors.Is(err, nats.ErrNoResponders) {
+		if !c.IsAbsentFrom(ctx, node) {
 			break
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -154,7 +155,7 @@ func (p *Provisioner) updateMessages(ctx context.Context, old *jetstream.StreamI
 		if err != nil {
 			return nil, err
 		}
-		return p.lowerServerLimit(ctx, announced, want)
+		return p.lowerServerLimit(ctx, announced, want, func(context.Context) {})
 	}
 	info, err := p.replace(ctx, old, want)
 	if err != nil || limit < was.Current {
@@ -180,6 +181,31 @@ func (p *Provisioner) takeOverCount(ctx context.Context, info *jetstream.StreamI
 	return changed
 }
 
+// WithServerLimit returns the configuration with which the server applies the limit that the nodes apply in c. It leaves
+// other streams as they are, and also a paused one, whose limits a restore may have raised.
+func WithServerLimit(c jetstream.StreamConfig) jetstream.StreamConfig {
+	info := &jetstream.StreamInfo{Config: c}
+	l := CountLimitOf(info)
+	if !l.ByNodes || streams.PauseOf(info) != nil {
+		return c
+	}
+	l.ByNodes = false
+	c.Metadata = maps.Clone(c.Metadata)
+	delete(c.Metadata, streams.MetaCount)
+	delete(c.Metadata, streams.MetaBefore)
+	return l.appliedTo(c)
+}
+
+// ReturnCount undoes takeOverCount in a stream with this state. It calls clean while the writes are paused, because the
+// server would search the whole log for any surplus that is left. Any goroutine may call it.
+func (p *Provisioner) ReturnCount(ctx context.Context, old *jetstream.StreamInfo, clean func(context.Context)) error {
+	if err := streams.PauseOf(old); err != nil {
+		return err
+	}
+	_, err := p.lowerServerLimit(ctx, old, WithServerLimit(old.Config), clean)
+	return err
+}
+
 // announceLimit makes readers report a gap for every backlog above a limit, and deletes nothing. The replicas apply a new
 // configuration independently, so a follower can delete messages while the leader still reports the old limit.
 func (p *Provisioner) announceLimit(ctx context.Context, old *jetstream.StreamInfo, limit int64) (*jetstream.StreamInfo, error) {
@@ -197,9 +223,11 @@ func (p *Provisioner) announceLimit(ctx context.Context, old *jetstream.StreamIn
 // The server first counts each subject's surplus, and then deletes that many messages, even if a write has deleted the
 // surplus meanwhile. So all nodes hold their writes back. They do that only for a short time, and the metadata gives
 // every earlier position a gap unless the server has finished by then.
-func (p *Provisioner) lowerServerLimit(ctx context.Context, old *jetstream.StreamInfo, want jetstream.StreamConfig) (info *jetstream.StreamInfo, err error) {
+func (p *Provisioner) lowerServerLimit(ctx context.Context, old *jetstream.StreamInfo, want jetstream.StreamConfig,
+	prepare func(paused context.Context)) (info *jetstream.StreamInfo, err error) {
 	inTime := false
 	p.config.PauseWrites(ctx, func(paused context.Context) {
+		prepare(paused)
 		info, err = p.find(ctx, streams.Messages)
 		if err != nil {
 			return
