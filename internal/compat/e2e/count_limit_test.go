@@ -21,8 +21,8 @@ func TestCountLimitThroughUpgradeAndRollback(t *testing.T) {
 	old, state, keeper := testrelease.Programs(t, testrelease.V060), t.TempDir(), testmachine.Address(t)
 	const limit = "inbox.messages_max=3"
 	sent := 0
-	// use overfills a room through a node. Only a current node must hide the messages that are not deleted yet.
-	use := func(n *testprogram.Node, exact bool) {
+	// use overfills a room through a node.
+	use := func(n *testprogram.Node) {
 		n.T.Helper()
 		for range 6 {
 			sent++
@@ -30,8 +30,11 @@ func TestCountLimitThroughUpgradeAndRollback(t *testing.T) {
 		}
 		history := n.Call("GET", "/v1/groups/room/messages", "")
 		has := func(i int) bool { return strings.Contains(history, fmt.Sprintf(`"m%d"`, i)) }
-		if !has(sent) || !has(sent-1) || !has(sent-2) || exact && has(sent-3) || !strings.Contains(history, `"missed":true`) {
+		if !has(sent) || !has(sent-1) || !has(sent-2) || has(sent-3) || !strings.Contains(history, `"missed":true`) {
 			n.T.Errorf("after m%d, the room has %s", sent, history)
+		}
+		if history := n.Get("/v1/users/quiet/messages"); strings.Contains(history, `"missed":true`) {
+			n.T.Errorf("the quiet user has a needless gap: %s", history)
 		}
 		expectMessages(n, "user=quiet", "waits", "waits")
 	}
@@ -49,30 +52,32 @@ func TestCountLimitThroughUpgradeAndRollback(t *testing.T) {
 	}
 	phase("old store", old, func(n *testprogram.Node) {
 		n.Store(`"user":"quiet"`, "waits", "1")
-		use(n, true)
+		use(n)
 	})
+	awaitLimit := func(n *testprogram.Node, byNodes bool) {
+		n.T.Helper()
+		n.Eventually(fmt.Sprint("the nodes to apply the limit: ", byNodes), func() bool {
+			config, err := os.ReadFile(filepath.Join(state, "inbox/alone/jetstream/$G/streams/PUSH/meta.inf"))
+			return err == nil && bytes.Contains(config, []byte("pushfleet.count")) == byNodes
+		})
+	}
 	phase("upgrade", bin, func(n *testprogram.Node) {
-		use(n, true)
-		n.Eventually("the node to apply the limit", func() bool {
-			config, _ := os.ReadFile(filepath.Join(state, "inbox/alone/jetstream/$G/streams/PUSH/meta.inf"))
-			return bytes.Contains(config, []byte("pushfleet.count"))
-		})
-		use(n, true)
-		use(gateway(n.T, old), false)
+		use(n)
+		awaitLimit(n, true)
+		use(n)
 	})
+	phase("restart", bin, use)
 	phase("rollback", old, func(n *testprogram.Node) {
-		use(n, false)
-		use(gateway(n.T, bin), true)
+		use(n)
+		use(gateway(n.T, bin))
 	})
-	phase("the step that the guide gives for a rollback", old, func(n *testprogram.Node) {
-		n.Eventually("the knobs to be accepted", func() bool {
-			_, err := n.Ctl(old, "--keeper", keeper, "knob", "set", "inbox.messages_max", "3", "inbox.trim_max", "1000", "--now", "--all", "--why", "rollback")
-			return err == nil
-		})
-		n.Eventually("the server to apply the limit", func() bool {
-			return strings.Count(n.Get("/v1/groups/room/messages"), `"id":"m`) == 3
-		})
-		use(n, true)
+	phase("second upgrade, and an older gateway", bin, func(n *testprogram.Node) {
+		awaitLimit(n, true)
+		use(n)
+		older := gateway(n.T, old)
+		awaitLimit(n, false)
+		use(n)
+		older.Eventually("the gateway to poll the limit", func() bool { return strings.Contains(older.Get("/v1/stats"), `"retention":{"messages_max":3,`) })
+		use(older)
 	})
-	phase("second upgrade", bin, func(n *testprogram.Node) { use(n, true) })
 }
