@@ -102,3 +102,25 @@ func TestGroupThatARenewalTakesAwayIsAGap(t *testing.T) {
 		w.saw("open", "gap forbidden[staff]")
 	})
 }
+
+func TestBusyNodeSaysWhenToReturn(t *testing.T) {
+	inWorld(t, Options{}, func(w *world) {
+		var refusedAt time.Time
+		w.mu.Lock()
+		w.refuse = func() (int, string) {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			refusedAt, w.refuse = time.Now(), nil
+			return 503, `{"code":"busy","error":"too many clients are logging in","retry_ms":17250}`
+		}
+		w.mu.Unlock()
+		w.line().close(0, "")
+		time.Sleep(time.Minute / 3)
+		came := w.line().came
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		if pause := came.Sub(refusedAt); pause != 17250*time.Millisecond {
+			t.Errorf("the client returned after %v", pause)
+		}
+	})
+}

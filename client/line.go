@@ -181,7 +181,10 @@ func refusal(err error) error {
 	if !ok {
 		return err
 	}
-	var body struct{ Code, Error string }
+	var body struct {
+		Code, Error string
+		RetryMS     int64 `json:"retry_ms"`
+	}
 	if json.Unmarshal(response.Body, &body) != nil || body.Code == "" || body.Error == "" || strings.Trim(body.Code, "abcdefghijklmnopqrstuvwxyz_") != "" {
 		if response.Code == http.StatusUnauthorized { // a proxy may check tokens too
 			return &CloseError{Code: 4201, Reason: "a proxy rejected the token"}
@@ -189,7 +192,7 @@ func refusal(err error) error {
 		return fmt.Errorf("unexpected response %s: not from pushd; check the URL and any proxy", response.status)
 	}
 	code := map[string]int{"expired": 4201, "shadow": 4004, "barred": 4001, "max_conns": 4104, "keys": 4105,
-		"address": 4109, "denied": 4110, "app_full": 4111}[body.Code]
+		"address": 4109, "denied": 4110, "app_full": 4111, "busy": 4112}[body.Code]
 	switch {
 	case code != 0:
 	case response.Code >= 500:
@@ -199,8 +202,22 @@ func refusal(err error) error {
 	default:
 		code = 4002
 	}
-	return &CloseError{Code: code, Reason: body.Code + ": " + body.Error}
+	refused := &CloseError{Code: code, Reason: body.Code + ": " + body.Error}
+	if body.RetryMS > 0 {
+		return deferral{refused, time.Duration(min(body.RetryMS, deferralMax.Milliseconds())) * time.Millisecond}
+	}
+	return refused
 }
+
+// deferral is a refusal by a node that has said when it has time for the login.
+type deferral struct {
+	*CloseError
+	delay time.Duration
+}
+
+const deferralMax = 10 * time.Minute
+
+func (d deferral) Unwrap() error { return d.CloseError }
 
 // read returns the next frame, and answers Pings on the way. An error ends the line.
 func (l *line) read() (f frame, err error) {

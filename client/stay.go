@@ -86,6 +86,9 @@ func (c *Client) judge(opened time.Duration, why error) (retry time.Duration, fi
 	if errors.Is(why, errNoToken) || errors.Is(why, ErrUserChanged) || code >= 4000 && code < 4100 {
 		return 0, true
 	}
+	if d, ok := errors.AsType[deferral](why); ok {
+		return d.delay, false
+	}
 	if code >= 4100 && code < 4200 {
 		c.tries = max(c.tries, 3)
 	}

@@ -165,13 +165,14 @@ const (
 	CloseAddress                       // its address has conns.address_max connections already
 	CloseDenied                        // its address is in conns.deny, or not in conns.allow
 	CloseAppFull                       // its application has app.NAME.conns_max connections already
+	CloseBusy                          // its login could not be served in time
 	CloseReasonCount
 )
 
 var closeNames = [CloseReasonCount]string{"none", "client", "gone", "slow", "heartbeat",
 	"handshake_timeout", "handshake_pressure", "bad_request", "auth", "expired", "protocol", "utf8",
 	"oversize", "read_rate", "control", "kicked", "drain", "max_conns", "memory", "proxy", "poll_done", "error", "shadow", "sessions",
-	"tls", "tls_busy", "address", "denied", "app_full"}
+	"tls", "tls_busy", "address", "denied", "app_full", "busy"}
 
 func (c CloseReason) String() string { return name(closeNames[:], int(c)) }
 
@@ -191,7 +192,7 @@ var closeCodes = [CloseReasonCount]uint16{
 	CloseAuth: 4000, CloseKicked: 4001, CloseBadRequest: 4002, CloseProxy: 4003, CloseShadow: 4004, CloseTLS: 4005,
 	CloseSlow: 4100, CloseReadRate: 4101, CloseControl: 4102, CloseMemory: 4103, CloseMaxConns: 4104,
 	CloseHandshakeTimeout: 4105, CloseHandshakePressure: 4106, CloseSessions: 4107, CloseTLSBusy: 4108, CloseAddress: 4109,
-	CloseDenied: 4110, CloseAppFull: 4111,
+	CloseDenied: 4110, CloseAppFull: 4111, CloseBusy: 4112,
 	CloseHeartbeat: 4200, CloseExpired: 4201,
 }
 

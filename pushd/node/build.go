@@ -21,6 +21,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/control/loops"
 	"github.com/pushfleet/pushfleet/pushd/control/storage/backups"
 	"github.com/pushfleet/pushfleet/pushd/control/webhooks"
+	"github.com/pushfleet/pushfleet/pushd/gateway/admission"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
@@ -127,6 +128,7 @@ func (n *Node) buildGateway() error {
 		Tap: newTap(version(n.cfg.NodeName), n.knobs.tap, clock, n.loops.Size, n.log)}
 	n.shared.Receipts = receipt.NewTable(receipt.OpenMax)
 	n.shared.Doubt = n.loops.Doubt
+	n.shared.Quota = &admission.Quota{Spent: overload.ProcessTime}
 	n.loops.Shared = n.shared
 	switch {
 	case n.tokens != nil:

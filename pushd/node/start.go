@@ -150,6 +150,7 @@ func (n *Node) AwaitKeepers(ctx context.Context) error {
 // housekeep gives the parts their tick of one second.
 func (n *Node) housekeep(stop <-chan struct{}) {
 	for {
+		n.shared.Quota.Set(n.publish.CPU.Quota())
 		sample := n.figures.Second(context.Background())
 		n.journal.Timeline.CheckClock()
 		if n.life.Serving() { // a process that stops closes its own links

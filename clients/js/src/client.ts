@@ -61,7 +61,7 @@ export class Client implements Connection {
   #opened = 0; // when, 0: not yet
   #quiet = false; // nothing heard since the timer of silence was set
   #pingMs = 0;
-  #said = ""; // by the node, of why it will close
+  #refusal?: Frame; // why the node will close
 
   #urls: string[] = []; // to try before its own address, the present one first
   #at = ""; // where the present attempt goes
@@ -253,9 +253,12 @@ export class Client implements Connection {
   #open(signal: AbortSignal): void {
     const on: Events = {
       frame: frame => { if (!signal.aborted) this.#frame(frame); },
-      end: (code, reason) => { if (!signal.aborted) this.#lost(code, this.#said || reason); },
+      end: (code, reason, pause) => {
+        const said = this.#refusal;
+        if (!signal.aborted) this.#lost(code, said ? `${said.code}: ${said.message}` : reason, said?.retry_ms ?? pause);
+      },
     };
-    this.#said = "";
+    this.#refusal = undefined;
     this.#byRequest = !this.#socket || this.#shut > (this.#blocked ? 0 : 1);
     if (Date.now() > this.#until) this.#urls = [];
     this.#at = this.#urls[0] ?? this.#home;
@@ -329,7 +332,7 @@ export class Client implements Connection {
     if (frame.ref) this.#answers.get(frame.ref)?.(frame);
     else if (frame.type === "drain") this.#steer(frame);
     else if (frame.type === "close") this.#lost(Number(frame.code), String(frame.reason));
-    else if (frame.type === "error" && !this.#opened) this.#said = `${frame.code}: ${frame.message}`;
+    else if (frame.type === "error" && !this.#opened) this.#refusal = frame;
     else if (frame.type === "error") this.#report(frame);
     else this.#groups.receive(frame);
     if (frame.type === "hello") this.#hello(frame);

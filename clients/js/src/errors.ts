@@ -10,6 +10,8 @@ export function rethrow(error: unknown): void {
 export interface Refusal {
   code: string;
   error: string;
+  /** When to connect again. */
+  retry_ms?: number;
 }
 
 /** Returns the refusal in a response, or undefined if a proxy wrote the response. */

@@ -72,7 +72,8 @@ export interface Continuing {
 
 export interface Events {
   frame(frame: Frame): void;
-  end(code: number, reason: string): void;
+  /** `pause` is the time after which the node wants the next attempt. */
+  end(code: number, reason: string, pause?: number): void;
 }
 
 /** Opens a WebSocket until the signal; returns how to send a command. */
@@ -100,7 +101,7 @@ export async function request(fetch: typeof globalThis.fetch, url: string, token
       return;
     }
     const refused = await refusal(answer);
-    if (refused) on.end(closeCode(answer.status, refused.code), `${refused.code}: ${refused.error}`);
+    if (refused) on.end(closeCode(answer.status, refused.code), `${refused.code}: ${refused.error}`, refused.retry_ms);
     else on.end(answer.status === 401 ? 4201 : 1006, `HTTP ${answer.status} from a proxy`); // a proxy may check tokens too
   } catch (error) { // also an answer that is no node's
     on.end(1006, describe(error));

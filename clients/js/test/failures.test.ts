@@ -87,6 +87,18 @@ test("a token that is too early is kept and tried again", inWorld(async w => {
   assert.deepEqual(w.socket.sent.map(command => command["token"]), ["t2", "t2"]);
 }));
 
+test("a WebSocket returns when a busy node has told it to", inWorld(async w => {
+  await w.connect().clock.pass(0);
+  w.socket.say({ type: "error", code: "busy", message: "too many clients are logging in", retry_ms: 17_250 });
+  w.socket.end(4112, "busy");
+  assert.equal(await w.next(), 17_250);
+}));
+
+test("a request returns when a busy node has told it to", inWorld(async w => {
+  await w.connect({ WebSocket: undefined, fetch: respond(503, { code: "busy", error: "too many clients are logging in", retry_ms: 17_250 }) }).clock.pass(5000, () => w.push.state === "waiting");
+  assert.equal(w.why?.retryMs, 17_250);
+}));
+
 test("a message whose handler fails is never acknowledged", inWorld(async w => {
   const others = process.listeners("uncaughtException");
   process.removeAllListeners("uncaughtException").on("uncaughtException", () => undefined);

@@ -73,6 +73,7 @@ type Refused struct {
 	Ref           json.RawMessage
 	Code, Message string
 	Reason        string // a more exact cause than Code
+	RetryMS       int64  // when a client that was refused is to connect again; 0 says nothing
 }
 
 // Pong answers a ping command.

@@ -1,21 +1,22 @@
 package reactor
 
 import (
-	"slices"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// Accepting a connection only to close it costs CPU time too, and a flood would leave little for the others. So the
-// loop then empties a short listen queue once per tick, and the kernel ignores the connections that do not fit.
+// Accepting a connection only to refuse it costs CPU time too, and a lasting flood would leave little for the logins.
+// So the loop then empties a short listen queue once per tick, and the kernel ignores the connections that do not fit.
 
 const (
-	// A flood begins with more than floodRatio shed connections for each one that is kept, and at least floodMin.
-	floodRatio = 4
-	floodMin   = 256
+	// A flood begins after floodPeriods with more than floodRatio refused connections for each one that is kept, and at
+	// least floodMin. The clients of a single storm are refused within that time, and so they learn when to return.
+	floodPeriods = 5
+	floodRatio   = 1
+	floodMin     = 64
 	// floodQueueMin lets a node that has kept hardly any connections recover.
-	floodQueueMin = 16
+	floodQueueMin = 4
 	floodPeriod   = time.Second
 )
 
@@ -23,26 +24,37 @@ const (
 type flood struct {
 	since          int64
 	accepted, shed int
+	periods        int // in a row, with too many refusals
 	queue          int // the length of the listen queue; 0 without a flood
 }
 
-// review ends a period of some ticks. During a flood, the queue holds three times the connections that are kept in
+// review ends a period of some ticks. During a flood, the queue holds half as many connections again as are kept in
 // one tick, so that the node can keep more when it has the time.
 func (f *flood) review(now int64, ticks int) {
-	kept := f.accepted - f.shed
-	begins := f.shed >= floodMin && f.shed > floodRatio*kept
-	continues := f.queue > 0 && f.shed > kept/2
-	queue := 0
-	if begins || continues {
-		queue = min(backlog, max(floodQueueMin, f.queue/2, 3*kept/ticks))
+	kept := max(0, f.accepted-f.shed)
+	next := flood{since: now}
+	if f.shed >= floodMin && f.shed > floodRatio*kept {
+		next.periods = f.periods + 1
 	}
-	*f = flood{since: now, queue: queue}
+	// A short queue that is full at each tick shows that the kernel still ignores connections.
+	if next.periods >= floodPeriods || f.queue > 0 && f.accepted >= f.queue*ticks*3/4 {
+		next.queue = min(backlog, max(floodQueueMin, f.queue/2, 3*kept/(2*ticks)))
+	}
+	*f = next
 }
 
-// Shed says that Handler.Open is closing a new socket for lack of CPU time. Call it on the loop.
-func (l *Loop) Shed(from *Listener) {
-	if from.Inherited == 0 { // the queue of an inherited socket belongs to its creator
-		l.lists[slices.Index(l.Listeners, from)].flood.shed++
+// Shed says that the Handler has refused a connection with or without TLS for lack of CPU time. Call it on the loop.
+func (l *Loop) Shed(tls bool) {
+	var busiest *flood // by the connections that it has accepted, and that are not yet counted as refused
+	for i := range l.lists {
+		f := &l.lists[i].flood
+		own := l.Listeners[i].TLS == tls && l.Listeners[i].Inherited == 0 // the queue of an inherited socket belongs to its creator
+		if own && (busiest == nil || f.accepted-f.shed > busiest.accepted-busiest.shed) {
+			busiest = f
+		}
+	}
+	if busiest != nil {
+		busiest.shed++
 	}
 }
 

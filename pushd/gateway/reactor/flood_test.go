@@ -29,7 +29,7 @@ func TestFloodShortensTheListenQueue(t *testing.T) {
 		li, wasFlooded := &l.lists[0], length() != usual
 		li.pending, li.flood.accepted = false, kept+shed
 		for range shed {
-			l.Shed(from)
+			l.Shed(true)
 		}
 		l.now += int64(floodPeriod)
 		l.tickFloods()
@@ -37,17 +37,24 @@ func TestFloodShortensTheListenQueue(t *testing.T) {
 			t.Errorf("%d kept and %d shed: the queue has %d places, want %d; pending %t", kept, shed, length(), want, li.pending)
 		}
 	}
-	f(200, 400, usual)
-	f(0, 100, usual)
-	f(200, 2000, 60)
-	f(300, 300, 90)
-	f(0, 500, 45)
-	f(200, 10, usual)
-	f(0, 2000, floodQueueMin)
+	flood := func(kept, shed int, want uint32) {
+		t.Helper()
+		for range floodPeriods - 1 {
+			f(kept, shed, usual)
+		}
+		f(kept, shed, want)
+	}
+	flood(400, 400, usual)
+	flood(0, 50, usual)
+	flood(200, 2000, 30)
+	f(300, 0, 45) // the node keeps all that fit, and more are waiting
+	f(0, 450, 22)
+	f(100, 10, usual)
+	flood(0, 2000, floodQueueMin)
 	l.Sockets()
 	if length() != usual {
 		t.Error("a successor process gets a short queue")
 	}
 	from.Inherited = fd
-	f(200, 2000, usual)
+	flood(200, 2000, usual)
 }

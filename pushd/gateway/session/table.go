@@ -162,13 +162,14 @@ func (t *Table) Turn() (busy bool) {
 	t.stepDrain()
 	copying := t.stepPrecopy()
 	joining := t.instruments.Tee.Step()
+	admitting := t.handshakes.Admit()
 	more := t.out.WriteDirty(t.write)
 	t.positions.Stored().Step()
 	t.delivery.FlushSettled()
 	t.out.TrimTranslations(t.delivery.Busy())
 	t.conns.Queues.Bin().Flush()
 	t.instruments.Meter.EndTurn()
-	return more || t.delivery.Busy() || len(t.conns.Dirty()) > 0 || t.in.Busy() || t.drain.stepping() || joining || copying || listing
+	return more || t.delivery.Busy() || len(t.conns.Dirty()) > 0 || t.in.Busy() || t.drain.stepping() || joining || copying || listing || admitting
 }
 
 // Open implements reactor.Handler: a socket was accepted.
@@ -210,7 +211,6 @@ func (t *Table) Live() int { return t.conns.Live() }
 func (t *Table) Tick() {
 	t.conns.UpdateClock()
 	t.conns.Tick(t.comeDue)
-	t.conns.TLSConns.Tick()
 	t.handshakes.Forget()
 	t.relay.Tick()
 	t.instruments.Tee.Note()

@@ -8,6 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/admission"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsrecord"
@@ -28,7 +29,7 @@ type Conns struct {
 	own     *own
 	sealed  []byte // by the last Seal
 	totals  Totals
-	admission
+	admitted
 
 	described handover.Enc // by the last HandOver, and the keys in it
 	keys      [tlsrecord.MarshalSize]byte
@@ -39,6 +40,8 @@ type Config struct {
 	Server  *Server
 	Loop    *reactor.Loop
 	Buffers *slab.Blocks
+	// Admission has the queue in which handshakes wait for their turn.
+	Admission *admission.Loop
 	// Plain takes what a client has sent; false when it wants no more of it.
 	Plain func(slot uint32, b []byte) (more bool)
 	// Waits tells that something is to be sent by Drain, at the end of the turn.
@@ -233,9 +236,7 @@ func (t *Conns) Free(slot uint32) {
 		return
 	}
 	c := &t.conns[slot]
-	if h := t.shaking[slot]; h != nil {
-		h.leave()
-		delete(t.shaking, slot)
+	if t.forget(slot) {
 		t.countFailure(slot, failedLeft)
 	} else if c.stage != stageShaking {
 		t.of(slot).Free(slot)
@@ -248,13 +249,6 @@ func (t *Conns) Free(slot uint32) {
 	}
 	delete(t.known, slot)
 	*c = conn{}
-}
-
-// Tick lets clients in line begin. Call it at each tick of the loop.
-func (t *Conns) Tick() {
-	if t != nil {
-		t.admit()
-	}
 }
 
 // write gives bytes to the socket, which may take less than all.

@@ -10,7 +10,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
-	"github.com/pushfleet/pushfleet/pushd/meter/overload"
 )
 
 // handshake is one under way. crypto/tls computes it in a coroutine, which pauses
@@ -24,7 +23,6 @@ type handshake struct {
 	stalled bool                    // the loop has stopped reading; see ReadLimit
 	asked   int64                   // ns clock of the loop when the first record was whole
 	began   int64                   // likewise, when there was a processor for it
-	entry   overload.Entry          // in Server.backlog, from the gate until it begins
 	certs   bool                    // the client is asked for a certificate
 	step    func() (struct{}, bool) // goes on until the next pause; false when it is over
 	pause   func(struct{}) bool
@@ -32,6 +30,8 @@ type handshake struct {
 	state   tls.ConnectionState
 	err     error
 	alert   []byte // the last record that was read, if it is an unencrypted alert
+
+	overloaded bool // the queue was overloaded when it admitted the handshake
 
 	mu   sync.Mutex
 	in   []byte
@@ -136,8 +136,9 @@ func (s *Server) enter(h *handshake) {
 func (h *handshake) compute() {
 	if h.step == nil {
 		h.began = h.conns.Loop.Clock.Now()
-		if err := h.reasonToSkip(); err != nil {
-			h.conns.Loop.Hand(func() { h.conns.finish(h, err) })
+		h.conns.unbegun.Add(-1)
+		if h.worthless() {
+			h.conns.Loop.Hand(func() { h.conns.finish(h, errOverloaded) })
 			return
 		}
 		h.step, _ = iter.Pull(h.run)
@@ -239,15 +240,6 @@ func (h *handshake) written() []byte {
 	return b
 }
 
-// admission lets handshakes begin, in the order in which clients asked. Owned by
-// the loop.
-type admission struct {
-	line    []*handshake
-	running int     // that have gone to the gate
-	tickets float64 // of the rate
-	refill  int64   // ns clock
-}
-
 // greet takes bytes of a client whose handshake is not over.
 func (t *Conns) greet(slot uint32, b []byte) {
 	h := t.shaking[slot]
@@ -267,13 +259,7 @@ func (t *Conns) greet(slot uint32, b []byte) {
 	if h.asked != 0 || !h.whole() {
 		return
 	}
-	h.asked = t.Loop.Now()
-	if len(t.line) >= t.share(t.Server.Knobs.Queue.Get()) {
-		t.fail(slot, failedBusy, "the handshake queue is full (tls.handshakes_waiting_max)")
-		return
-	}
-	t.line = append(t.line, h)
-	t.admit()
+	t.enqueue(h)
 }
 
 // ReadLimit returns how many of n bytes Take can accept now. A client of TLS 1.3 may send a large request before the
@@ -305,47 +291,6 @@ func (t *Conns) Heard(slot uint32) bool {
 var notTLS = []byte("HTTP/1.1 400 Bad Request\r\nConnection: close\r\nContent-Type: application/json\r\nContent-Length: 80\r\n\r\n" +
 	`{"code":"not_tls","error":"this listener requires TLS: use https:// or wss://"}` + "\n")
 
-// share is this loop's part of a bound of the node.
-func (t *Conns) share(n int64) int { return int(max(1, n/int64(max(1, t.Loop.Loops)))) }
-
-func (t *Conns) admit() {
-	for len(t.line) > 0 {
-		h := t.line[0]
-		switch {
-		case t.shaking[h.slot] != h: // gone meanwhile
-		case t.running >= t.share(t.Server.Knobs.Most.Get()) || !t.ticket():
-			return
-		default:
-			t.begin(h)
-		}
-		t.line[0] = nil
-		t.line = t.line[1:]
-	}
-}
-
-// ticket takes one from the bucket, which holds what one tick brings.
-func (t *Conns) ticket() bool {
-	rate := float64(t.Server.Knobs.Rate.Get()) / float64(max(1, t.Loop.Loops))
-	if rate == 0 {
-		return true
-	}
-	now := t.Loop.Now()
-	t.tickets = min(1+rate*t.Loop.TickEvery().Seconds(), t.tickets+rate*float64(now-t.refill)/1e9)
-	t.refill = now
-	if t.tickets < 1 {
-		return false
-	}
-	t.tickets--
-	return true
-}
-
-func (t *Conns) begin(h *handshake) {
-	h.running = true
-	t.running++
-	h.entry = t.Server.backlog.Join(h.asked)
-	t.Server.enter(h)
-}
-
 // Hangup tells that the client has gone, and is true if its handshake is still to
 // say why: the last it sent may be an alert.
 func (t *Conns) Hangup(slot uint32) bool {
@@ -370,7 +315,6 @@ func (t *Conns) flight(h *handshake) {
 // finish goes on with a connection whose handshake is over.
 func (t *Conns) finish(h *handshake, err error) {
 	t.running--
-	t.admit()
 	slot := h.slot
 	if t.shaking[slot] != h {
 		return

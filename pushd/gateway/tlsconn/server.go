@@ -18,7 +18,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsrecord"
-	"github.com/pushfleet/pushfleet/pushd/meter/overload"
 )
 
 // ServerConfig is what a Server needs besides UseCertificates and UseClientCAs.
@@ -42,9 +41,8 @@ type Server struct {
 	failing func() error
 	tickets func(now time.Time) [][32]byte
 	gate    *gate
-	backlog *overload.Queue // of the handshakes that wait at the gate to begin
-	running sync.WaitGroup  // goroutines of handshakes
-	broken  error           // why no connection can have tls.own_records
+	running sync.WaitGroup // goroutines of handshakes
+	broken  error          // why no connection can have tls.own_records
 	log     *slog.Logger
 	own     atomic.Int64  // connections with tls.own_records
 	fallen  atomic.Uint64 // that should have them
@@ -91,7 +89,7 @@ const lookEvery = time.Second
 func NewServer(c ServerConfig) *Server {
 	// Half of the processors: clients that are connected need the others.
 	return &Server{Knobs: c.Knobs, refresh: c.Refresh, failing: c.Failing, tickets: c.TicketKeys, gate: &gate{most: max(1, min(runtime.NumCPU(), runtime.GOMAXPROCS(0))/2)},
-		backlog: newBacklog(), broken: tlsrecord.SelfTest(), log: c.Log}
+		broken: tlsrecord.SelfTest(), log: c.Log}
 }
 
 // OwnRecords counts the connections that have tls.own_records now, and those since

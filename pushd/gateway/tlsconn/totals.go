@@ -123,20 +123,18 @@ func (t *Totals) Rejected() uint64 {
 func (t *Conns) Snapshot(to *Totals) {
 	if t != nil {
 		*to = t.totals
-		to.Waiting = int64(len(t.line))
+		to.Waiting = int64(t.Admission.Handshakes.Len())
 	}
 }
 
 // fail ends a connection with which TLS came to nothing.
 func (t *Conns) fail(slot uint32, f failure, detail string) {
-	if h := t.shaking[slot]; h != nil {
-		h.leave()
-		delete(t.shaking, slot)
-	}
+	t.forget(slot)
 	t.countFailure(slot, f)
 	why := push.CloseTLS
 	if f == failedBusy {
 		why = push.CloseTLSBusy
+		t.Loop.Shed(true)
 	}
 	t.End(slot, why, detail)
 }

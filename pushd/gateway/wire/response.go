@@ -53,7 +53,8 @@ type HTTPError struct {
 	Code    string // one word, stable
 	Message string // says what to do
 
-	RetryAfter int // seconds; 0 says nothing
+	RetryAfter int   // seconds; 0 says nothing
+	RetryMS    int64 // the same in the body, which a page of another origin can read too
 }
 
 func (e *HTTPError) Error() string { return e.Message }
@@ -69,6 +70,9 @@ func AppendHTTPError(dst []byte, e *HTTPError, r *Request) []byte {
 	}
 	body := AppendString([]byte(`{"code":`), e.Code)
 	body = AppendString(append(body, `,"error":`...), e.Message)
+	if e.RetryMS > 0 {
+		body = strconv.AppendInt(append(body, `,"retry_ms":`...), e.RetryMS, 10)
+	}
 	body = append(body, "}\n"...)
 
 	return appendAnswer(dst, e, r, body)

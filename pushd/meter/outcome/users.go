@@ -57,7 +57,7 @@ func isBeforeLogin(kind string) bool {
 
 // isOfRealClients reports whether scanners rarely cause a reason, although it comes without a user's name.
 func isOfRealClients(reason string) bool {
-	return slices.Contains([]string{"refused", "max_conns", "tls_busy", "app_full", "unknown_app", "cross_origin"}, reason)
+	return slices.Contains([]string{"refused", "max_conns", "tls_busy", "busy", "app_full", "unknown_app", "cross_origin"}, reason)
 }
 
 // login is a fact about an address: that it has logged in, as a user, or as several users.

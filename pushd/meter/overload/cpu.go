@@ -50,6 +50,14 @@ func (c *CPU) Cores() float64 {
 	return c.limit()
 }
 
+// Quota is like Cores, but returns 0 if the process may use all its cores.
+func (c *CPU) Quota() float64 {
+	if cores := c.Cores(); cores < float64(runtime.NumCPU()) {
+		return cores
+	}
+	return 0
+}
+
 func (c *CPU) limit() float64 {
 	if time.Since(c.coresAt) >= limitAge {
 		c.cores.Store(math.Float64bits(c.Limit()))

@@ -46,7 +46,7 @@ func Control(event protocol.Event) (typ, pos string, json []byte) {
 		o = begin(typ).ref(e.Ref).nonZero("ttl_ms", e.TTLMS).lost(e.Lost)
 	case protocol.Refused:
 		typ = wire.TypeError
-		o = begin(typ).ref(e.Ref).text("code", e.Code).nonEmpty("reason", e.Reason).text("message", e.Message)
+		o = begin(typ).ref(e.Ref).text("code", e.Code).nonEmpty("reason", e.Reason).text("message", e.Message).nonZero("retry_ms", e.RetryMS)
 	case protocol.Pong:
 		typ = "pong"
 		o = begin(typ).ref(e.Ref)

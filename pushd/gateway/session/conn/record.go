@@ -11,6 +11,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/decay"
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/admission"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
@@ -23,11 +24,12 @@ import (
 // Records holds the connections of one loop. Only the loop's goroutine may use it, apart from Cols.
 type Records struct {
 	// Resources of the loop. The pointers are constant after construction.
-	Loop     *reactor.Loop
-	Cols     *stats.Columns
-	Buffers  *slab.Blocks
-	TLSConns *tlsconn.Conns
-	Queues   *queue.Set
+	Loop      *reactor.Loop
+	Cols      *stats.Columns
+	Buffers   *slab.Blocks
+	TLSConns  *tlsconn.Conns
+	Admission *admission.Loop
+	Queues    *queue.Set
 
 	NowMS  uint32       // the loop's clock; see UpdateClock
 	Totals stats.Totals // each part adds to its own counters
@@ -82,6 +84,7 @@ func New(node *Shared, loop *reactor.Loop, capacity int, decrypted func(uint32, 
 	r := &Records{node: &node.Core, counts: &node.Counts, outcomes: &node.Meters.Outcomes, Loop: loop, scratch: make([]byte, 0, 4<<10)}
 	r.unserved, r.census = service.NewUnserved(&node.Router.Wanted), &node.Meters.Census
 	r.replays = &node.Meters.Replays
+	r.Admission = &admission.Loop{Pacer: admission.Pacer{Loops: max(1, loop.Loops), Quota: node.Quota}}
 	n := int64(capacity) + 1 // slot 0 means no connection
 	err := r.mapColumns(n)
 	if err != nil {
@@ -103,7 +106,7 @@ func New(node *Shared, loop *reactor.Loop, capacity int, decrypted func(uint32, 
 			failed(slot, push.CloseError, err.Error())
 		}
 	}
-	r.TLSConns, err = tlsconn.New(tlsconn.Config{Server: node.TLS, Loop: loop, Buffers: r.Buffers, Plain: decrypted, Waits: r.MarkDirty, Resume: resume, End: failed, Outcome: r.countHandshake}, n)
+	r.TLSConns, err = tlsconn.New(tlsconn.Config{Server: node.TLS, Loop: loop, Buffers: r.Buffers, Admission: r.Admission, Plain: decrypted, Waits: r.MarkDirty, Resume: resume, End: failed, Outcome: r.countHandshake}, n)
 	if err != nil {
 		return nil, err
 	}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/origin"
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/admission"
 	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
 	"github.com/pushfleet/pushfleet/pushd/gateway/bridge"
 	"github.com/pushfleet/pushfleet/pushd/gateway/dispatch"
@@ -40,8 +41,9 @@ type Shared struct {
 	Meters   Meters
 	Checks   ExpectedChecks
 	Receipts *receipt.Table
-	TLS      *tlsconn.Server // nil without a TLS listener
-	Bridge   *bridge.Bridge  // nil if the client listeners serve no API
+	Quota    *admission.Quota // may be nil
+	TLS      *tlsconn.Server  // nil without a TLS listener
+	Bridge   *bridge.Bridge   // nil if the client listeners serve no API
 	// Doubt calls Table.Doubt for a connection of any loop, and does not wait. It may be nil.
 	Doubt func(push.Handle)
 }

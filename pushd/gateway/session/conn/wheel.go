@@ -31,7 +31,7 @@ const (
 	DueClose   // close the socket, goodbye or not
 	DueGoodbye // say goodbye (drain)
 	DueAnswer  // to a ping
-	DueKeys    // look at the request again: the keys of its token may be there
+	DueKeys    // look at the request again: the keys of its token may be there, or an upgrade has lost its place in the queue
 	DueStore   // read from the store again
 	DueProbe   // end a liveness probe
 	DueReplay  // continue a replay after an upgrade

@@ -9,8 +9,12 @@ import (
 
 // HandOver describes a waiting login for the successor of an upgrade.
 func (h *Handshakes) HandOver(slot uint32, c *conn.Conn, d *handover.Conn) {
-	if c.Unfinished() && h.waiting[slot] != nil {
+	switch {
+	case !c.Unfinished():
+	case h.waiting[slot] != nil:
 		d.Asked = h.waiting[slot].since
+	case h.conns.Admission.Requests.Has(slot):
+		d.Asked = max(1, c.Opened())
 	}
 }
 

@@ -66,7 +66,10 @@ func (h *Handshakes) wait(slot uint32, r *wire.Request, state loginState, id aut
 }
 
 // Release forgets the login of a connection that has closed.
-func (h *Handshakes) Release(slot uint32) { delete(h.waiting, slot) }
+func (h *Handshakes) Release(slot uint32) {
+	delete(h.waiting, slot)
+	h.conns.Admission.Requests.Leave(slot, h.loop.Now())
+}
 
 // step continues a login as far as possible, and returns its new state. head is the text of the request.
 func (h *Handshakes) step(slot uint32, r *wire.Request, head []byte) loginState {
@@ -92,6 +95,10 @@ func (h *Handshakes) step(slot uint32, r *wire.Request, head []byte) loginState 
 
 // Retry handles conn.DueKeys: a waiting login takes another step.
 func (h *Handshakes) Retry(slot uint32, c *conn.Conn) {
+	if h.conns.Admission.Requests.Has(slot) {
+		h.conns.Due(slot, conn.DueKeys, queueRetryInterval)
+		return
+	}
 	if state := h.stateOf(slot, c); state == awaitingRequest || state == finished {
 		return
 	}
@@ -107,7 +114,7 @@ func (h *Handshakes) Timeout(slot uint32, c *conn.Conn) {
 	switch {
 	case c.Queue.Dialect && c.Receiving() && uint32(h.loop.Now()/1e9) >= c.Expiry():
 		h.out.End(slot, output.Graceful, push.CloseExpired, "")
-	case h.stateOf(slot, c) != awaitingRequest:
+	case h.stateOf(slot, c) != awaitingRequest || h.conns.Admission.Requests.Has(slot):
 	case c.Is(conn.FlagKeep):
 		h.out.End(slot, output.Abort, push.ClosePollDone, "")
 	default:
@@ -180,6 +187,7 @@ func (h *Handshakes) prepare(slot uint32, r *wire.Request, id auth.Identity) log
 		to := h.conns.Handle(slot)
 		waits := h.store.Inbox.Prepare(id.Users, id.Groups, func() { h.loop.Call(func() { h.prepared(to) }) })
 		if waits {
+			h.awaitingStore++
 			return h.wait(slot, r, awaitingStore, id)
 		}
 	}
@@ -211,6 +219,7 @@ func (h *Handshakes) storeIsOpening(r *wire.Request, users []string) bool {
 }
 
 func (h *Handshakes) prepared(to push.Handle) {
+	h.awaitingStore--
 	if c := h.conns.At(to); c != nil && c.State() == conn.StateHandshake && !c.Is(conn.FlagDead) {
 		h.conns.UpdateClock()
 		h.waiting[to.Slot()].state = storeReady

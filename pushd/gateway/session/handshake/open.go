@@ -55,6 +55,9 @@ type Handshakes struct {
 
 	oldest  conn.FIFO[conn.Entry]    // unfinished handshakes, oldest first
 	waiting map[uint32]*waitingLogin // by slot
+	called  call
+
+	awaitingStore int // calls of Inbox.Prepare
 
 	storeAwaited int64 // ns clock; see storeIsOpening
 }
@@ -62,7 +65,7 @@ type Handshakes struct {
 // New returns the handshakes of a loop. reparse passes a connection's buffered input to Request again.
 func New(r *conn.Records, shared *conn.Shared, out *output.Writer, set *members.Set, positions *position.Tracker, beat *heartbeat.Heartbeat,
 	requests *relay.Requests, instruments instrument.Set, reparse func(slot uint32, c *conn.Conn)) *Handshakes {
-	return &Handshakes{
+	h := &Handshakes{
 		conns: r, node: r.Node(), loop: r.Loop,
 		out: out, members: set, positions: positions, heartbeat: beat, trace: instruments.Trace, tee: instruments.Tee,
 		relay: requests, reparse: reparse,
@@ -70,6 +73,8 @@ func New(r *conn.Records, shared *conn.Shared, out *output.Writer, set *members.
 		closed: shared.Meters.Closed, outcomes: &shared.Meters.Outcomes, bridge: shared.Bridge, dispatcher: shared.Fleet.Dispatch,
 		waiting: map[uint32]*waitingLogin{},
 	}
+	r.Admission.Pending = h.pending
+	return h
 }
 
 // Accept takes a socket that was accepted.
@@ -85,8 +90,8 @@ func (h *Handshakes) Accept(fd int, peer netip.AddrPort, from *reactor.Listener)
 		h.refuse(fd, peer, push.CloseDenied)
 		return 0, false
 	}
-	if from.TLS && h.conns.TLSConns.Refuses(fd, h.loop.Now()) {
-		h.loop.Shed(from)
+	if from.TLS && h.conns.TLSConns.Refuses(h.loop.Now()) {
+		h.loop.Shed(true)
 		h.refuse(fd, peer, push.CloseTLSBusy)
 		return 0, false
 	}
@@ -167,16 +172,16 @@ func (h *Handshakes) Forget() {
 }
 
 // relievePressure closes the oldest unfinished handshakes when there are too
-// many: a client that says nothing must not keep others out. One that shakes hands
-// by TLS waits for the node. If it gave way, nobody would get in while more come
-// than can be served.
+// many: a client that says nothing must not keep others out. A client in a TLS handshake
+// or in the admission queue waits for the node, and stays.
 func (h *Handshakes) relievePressure() {
 	limit := h.node.Knobs.HandshakesMax.Get() / int64(max(1, h.loop.Loops))
-	if h.conns.Totals.Open[push.ProtoNone] <= max(1, limit) {
+	queue := &h.conns.Admission.Requests
+	if h.conns.Totals.Open[push.ProtoNone]-int64(queue.Len()) <= max(1, limit) {
 		return
 	}
 	for h.oldest.Len() > 0 {
-		if e := h.oldest.Pop(); h.waitsFor(e) && !h.conns.TLSConns.Heard(e.Slot) {
+		if e := h.oldest.Pop(); h.waitsFor(e) && !h.conns.TLSConns.Heard(e.Slot) && !queue.Has(e.Slot) {
 			h.out.End(e.Slot, output.Abort, push.CloseHandshakePressure, "")
 			return
 		}
@@ -208,16 +213,17 @@ func (h *Handshakes) Proxied(slot uint32, b []byte) (n int) {
 	return n
 }
 
-// Request reads a request; n is 0 while it is incomplete or refused.
-func (h *Handshakes) Request(slot uint32, b []byte) (n int) {
-	n = h.parse(slot, b)
-	if n == 0 && len(b) >= HeadMax && h.conns.Conn(slot).State() == conn.StateHandshake {
+// Request reads a request; n is 0 while it is incomplete, waits or is refused. leaving says that the end of the stream
+// may follow.
+func (h *Handshakes) Request(slot uint32, b []byte, leaving bool) (n int) {
+	n = h.parse(slot, b, leaving)
+	if n == 0 && len(b) >= HeadMax && h.conns.Conn(slot).State() == conn.StateHandshake && !h.conns.Admission.Requests.Has(slot) {
 		h.rejectInvalid(slot, headTooLarge, nil, b)
 	}
 	return n
 }
 
-func (h *Handshakes) parse(slot uint32, b []byte) (n int) {
+func (h *Handshakes) parse(slot uint32, b []byte, leaving bool) (n int) {
 	// A head over the bound is refused however it was cut into segments.
 	req, n, err := wire.ParseRequest(b[:min(len(b), HeadMax)], h.access.Dialect)
 	if req != nil {
@@ -245,7 +251,12 @@ func (h *Handshakes) parse(slot uint32, b []byte) (n int) {
 		h.out.End(slot, output.Answered, push.CloseClient, "preflight")
 		return 0
 	}
+	if !h.hasTurn(slot, h.conns.Conn(slot), req, b[:n], leaving) {
+		return 0
+	}
+	began := h.node.Clock.Now()
 	state := h.step(slot, req, b[:n])
+	h.conns.Admission.Spend(time.Duration(h.node.Clock.Now() - began))
 	if state != finished {
 		return 0
 	}
@@ -319,13 +330,15 @@ func (h *Handshakes) reject(slot uint32, why push.CloseReason, e *wire.HTTPError
 		h.rejectDialect(slot, r, protocol.Rejected{Reason: why, Code: e.Code, Message: e.Message})
 		return
 	}
-	if r == nil || !r.SeesCloseOnly() {
+	endsForGood := r != nil && r.Proto == push.ProtoSSE && e.RetryMS > 0 // as an EventSource does after an error status
+	if r == nil || !r.SeesCloseOnly() && !endsForGood {
 		h.out.Control(slot, c, wire.AppendHTTPError(h.conns.Scratch(), e, r))
 		h.out.End(slot, output.Answered, why, detail)
 		return
 	}
 	h.conns.SetProto(c, r.Proto)
-	h.out.Control(slot, c, c.Protocol().Encode(c.Protocol().Hello(h.conns.Scratch(), r), protocol.Refused{Code: e.Code, Message: e.Message}))
+	r.RetryMS = e.RetryMS
+	h.out.Control(slot, c, c.Protocol().Encode(c.Protocol().Hello(h.conns.Scratch(), r), protocol.Refused{Code: e.Code, Message: e.Message, RetryMS: e.RetryMS}))
 	h.out.End(slot, output.Graceful, why, detail)
 }
 

@@ -37,8 +37,15 @@ func (h *Handshakes) countRefusal(slot uint32, why push.CloseReason, e *wire.HTT
 
 // CountAbandoned counts a failed connect if a client has closed its connection while the node made its login wait.
 func (h *Handshakes) CountAbandoned(slot uint32, c *conn.Conn) {
+	if c.Why != push.CloseGone && c.Why != push.CloseClient {
+		return
+	}
+	if queue := &h.conns.Admission.Requests; queue.Has(slot) && queue.Overloaded(h.loop.Now()) {
+		h.outcomes.Refused(pushdapi.RequestConnect, "", push.CloseBusy.String(), outcome.Client{Addr: h.conns.PeerOf(c).Addr()})
+		return
+	}
 	w := h.waiting[slot]
-	if w == nil || c.Why != push.CloseGone && c.Why != push.CloseClient {
+	if w == nil {
 		return
 	}
 	reason, app := "store", ""

@@ -40,6 +40,7 @@ type Reader struct {
 	buf        []byte
 	inflater   ws.Inflater
 	again      []uint32 // slots with input left
+	ending     bool     // the end of the stream may follow the bytes that are being decoded
 }
 
 // New returns the input of a loop.
@@ -110,7 +111,9 @@ func (in *Reader) Readable(slot uint32, end bool) {
 			return
 		}
 		gen := c.Gen()
+		in.ending = end
 		in.taken(slot, c, buf[:n])
+		in.ending = false
 		if c.Gen() != gen || c.State() == conn.StateFree || c.Is(conn.FlagDead) || n < len(buf) && !end {
 			return
 		}
@@ -251,7 +254,7 @@ func (in *Reader) consume(slot uint32, c *conn.Conn, b []byte) []byte {
 // request passes bytes to the handshake, and prepares for frames once the handshake has ended.
 func (in *Reader) request(slot uint32, c *conn.Conn, b []byte) (n int) {
 	s := &in.states[slot]
-	n = in.handshakes.Request(slot, b)
+	n = in.handshakes.Request(slot, b, in.ending)
 	if c.Is(conn.FlagDeflate) {
 		s.decoder.EnableDeflate()
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/hist"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/gateway/admission"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
@@ -102,6 +103,7 @@ type Snapshot struct {
 	RecentLocal  hist.Log      // the part of Recent that was spent on this node
 	Turns        hist.Log
 	TLS          tlsconn.Totals
+	Logins       admission.Backlog
 	NowMS        uint32
 	Live         int64
 	BufferBytes  int64
@@ -130,6 +132,7 @@ func (m *Meter) Snapshot(s *Snapshot) {
 	s.RecentLocal = m.local
 	s.RecentLocal.Since(&m.localMarks[0])
 	m.conns.TLSConns.Snapshot(&s.TLS)
+	s.Logins = m.conns.Admission.Backlog(m.loop.Now())
 	s.Dropping, s.Abandoned, s.Delayed = m.dropping.Count(), m.abandoned.Count(), m.delayed.Count()
 	s.Service, s.Unserved = m.conns.Ledger.Totals(), m.conns.UnservedUsers()
 	s.NowMS = m.conns.NowMS

@@ -1,0 +1,150 @@
+package admission
+
+import (
+	"math/rand/v2"
+	"testing"
+	"time"
+)
+
+const ms = int64(time.Millisecond)
+
+// storm is clients that arrive at a loop which serves one login each millisecond.
+type storm struct {
+	arrivals func(ms int64) int
+	timeout  time.Duration // after which a client leaves for good
+	obey     bool          // a refused client returns at its time
+	stall    time.Duration // at the start
+	length   time.Duration
+}
+
+type outcome struct {
+	served, refused, timedOut int
+	useful                    int           // logins of the second half whose client has waited 100 ms more for its hello
+	lastAt                    time.Duration // of the last login
+	backlog                   Backlog       // after 3 s
+}
+
+func (s storm) run() (o outcome) {
+	var l Loop
+	q := &l.Requests
+	var since []int64 // by slot
+	returning, expiring := map[int64]int{}, map[int64][]uint32{}
+	for t := int64(0); t < s.length.Milliseconds(); t++ {
+		now := int64(time.Hour) + t*ms
+		for range s.arrivals(t) + returning[t] {
+			slot := uint32(len(since))
+			since = append(since, t)
+			q.Push(slot, now)
+			expiring[t+s.timeout.Milliseconds()] = append(expiring[t+s.timeout.Milliseconds()], slot)
+		}
+		for _, slot := range expiring[t] {
+			if q.Leave(slot, now) {
+				o.timedOut++
+			}
+		}
+		if t < s.stall.Milliseconds() {
+			continue
+		}
+		for _, ok := q.PopExcess(now); ok; _, ok = q.PopExcess(now) {
+			o.refused++
+			if delay := q.Defer(now); s.obey {
+				returning[t+delay.Milliseconds()]++
+			}
+		}
+		if q.Len() > 0 {
+			waited := t - since[q.Pop(now)]
+			o.served++
+			o.lastAt = time.Duration(t * ms)
+			if t >= s.length.Milliseconds()/2 && waited+100 < s.timeout.Milliseconds() {
+				o.useful++
+			}
+		}
+		if t == 3000 {
+			o.backlog = l.Backlog(now)
+		}
+	}
+	return o
+}
+
+func burst(clients int) func(int64) int {
+	return func(ms int64) int { return clients / 100 * int(1-min(1, ms/100)) }
+}
+
+func TestOverloadDoesNotCollapse(t *testing.T) {
+	for _, times := range []float64{1.2, 2, 10} {
+		for _, timeout := range []time.Duration{2 * time.Second, 5 * time.Second, 20 * time.Second} {
+			dice := rand.New(rand.NewPCG(1, 2))
+			o := storm{arrivals: func(int64) int { return int(times + dice.Float64()) }, timeout: timeout, length: time.Minute}.run()
+			if o.useful < 29_900 {
+				t.Errorf("%g times the load, and clients that leave after %v: %+v", times, timeout, o)
+			}
+		}
+	}
+}
+
+func TestBurstsAndStallsRefuseNobody(t *testing.T) {
+	f := func(s storm) {
+		t.Helper()
+		s.timeout, s.length = 10*time.Second, 20*time.Second
+		if o := s.run(); o.refused+o.timedOut > 0 || o.served == 0 {
+			t.Errorf("%+v", o)
+		}
+	}
+	f(storm{arrivals: burst(5000)})
+	f(storm{arrivals: func(ms int64) int { return int(ms % 2) }, stall: 4 * time.Second})
+}
+
+func TestRefusedClientsReturnWhenThereIsTime(t *testing.T) {
+	const clients = 30_000
+	o := storm{arrivals: burst(clients), obey: true, timeout: 10 * time.Second, length: time.Minute}.run()
+	if o.served != clients || o.timedOut > 0 || o.lastAt > 33*time.Second || o.refused > clients*5/4 {
+		t.Errorf("30 s of work: %+v", o)
+	}
+	if b := o.backlog; b.Waiting+b.Deferred < 25_000 || b.Waiting+b.Deferred > 27_000 || b.Rate < 950 || b.Rate > 1050 || b.Oldest > 2*time.Second {
+		t.Errorf("after 3 s, the backlog is %+v", b)
+	}
+}
+
+func TestSlotThatWaitsAgainGoesToTheEnd(t *testing.T) {
+	var q Queue
+	q.Push(1, 0)
+	q.Push(2, 0)
+	q.Leave(1, 0)
+	q.Push(1, 0)
+	if first, second := q.Pop(0), q.Pop(0); first != 2 || second != 1 || q.Len() != 0 {
+		t.Errorf("got %d and %d, and %d are left", first, second, q.Len())
+	}
+}
+
+// A login takes 100 µs on the loop, and as much elsewhere in the process.
+func TestPacerShares(t *testing.T) {
+	f := func(quota, otherWork float64, pending int, wantLoop, wantProcessMax float64) {
+		t.Helper()
+		const login, length = 100 * time.Microsecond, 10 * time.Second
+		var now, logins time.Duration
+		spent := func() time.Duration { return 2*logins + time.Duration(otherWork*float64(now)) }
+		p := Pacer{Loops: 1, Quota: &Quota{Spent: spent}, Pending: func() int { return pending }}
+		p.Quota.Set(quota)
+		for slice := time.Duration(0); now < length; {
+			ready, pause := p.Ready(int64(now))
+			if !ready {
+				p.EndTurn()
+				now, slice = now+pause, 0
+				continue
+			}
+			p.Spend(login)
+			now, logins, slice = now+login, logins+login, slice+login
+			if slice > sliceMax {
+				t.Fatalf("logins have held the loop for %v", slice)
+			}
+		}
+		loop, process := float64(logins)/float64(length), float64(spent())/float64(length)
+		if loop < wantLoop*0.95 || loop > wantLoop*1.05 || process > wantProcessMax {
+			t.Errorf("quota %g, other work %g, %d pending: logins use %.3f of the loop, and the process %.3f cores", quota, otherWork, pending, loop, process)
+		}
+	}
+	f(0, 0.2, 0, 1, 3)
+	f(0, 0.2, pendingMax, 0.1, 1)
+	f(0.4, 0.2, 0, 0.06, 0.33)
+	f(0.4, 0.4, 0, 0.04, 1)
+}

@@ -1,0 +1,67 @@
+package admission
+
+import "time"
+
+const (
+	// sliceMax is how long the logins of one loop iteration may delay messages and heartbeats.
+	sliceMax = time.Millisecond
+	// assuredShare is the part of a loop's CPU time that logins get whatever else the node has to do.
+	assuredShare = 0.1
+	// creditPeriod is the time for which a loop may save its assured share, or be in debt.
+	creditPeriod = 100 * time.Millisecond
+	// pendingMax limits the logins of a loop that wait for other nodes or the store, beyond the assured share. Their
+	// requests share queues with the messages, so more of them would delay the messages and finish no earlier.
+	pendingMax = 64
+	// pauseMin keeps a loop from waking too often.
+	pauseMin = 2 * time.Millisecond
+)
+
+// Pacer decides when a loop has time for a login. Logins get their assured share of the loop. They get more only while
+// few of them wait for other nodes, and the process stays within its CPU quota.
+type Pacer struct {
+	Loops   int        // of the node
+	Quota   *Quota     // nil: the process has none
+	Pending func() int // returns the number of logins that have had their turn, and wait for a response
+
+	credit   time.Duration // of the assured share
+	creditAt int64
+	spent    time.Duration // in this iteration
+}
+
+// EndTurn begins the next loop iteration.
+func (p *Pacer) EndTurn() { p.spent = 0 }
+
+// share returns the assured CPU time per second.
+func (p *Pacer) share() float64 {
+	return assuredShare * min(1, p.Quota.cores(p.Loops)/float64(p.Loops))
+}
+
+func (p *Pacer) creditMax() time.Duration { return time.Duration(p.share() * float64(creditPeriod)) }
+
+// Ready reports whether a login may begin. If not, pause is the time after which to ask again; 0 stands for the next
+// loop iteration. The end of a pending login is a reason to ask earlier.
+func (p *Pacer) Ready(now int64) (ready bool, pause time.Duration) {
+	if p.spent >= sliceMax {
+		return false, 0
+	}
+	p.credit = min(p.creditMax(), p.credit+time.Duration(p.share()*float64(now-p.creditAt)))
+	p.creditAt = now
+	if p.credit >= 0 {
+		return true, 0
+	}
+	pause = time.Duration(float64(-p.credit) / p.share())
+	if p.Pending() < pendingMax {
+		overdrawn := p.Quota.overdrawn(now)
+		if overdrawn == 0 {
+			return true, 0
+		}
+		pause = min(pause, overdrawn)
+	}
+	return false, max(pause, pauseMin)
+}
+
+// Spend charges the time that a login has taken.
+func (p *Pacer) Spend(d time.Duration) {
+	p.spent += d
+	p.credit = max(p.credit-d, -max(p.creditMax(), sliceMax))
+}

@@ -1,0 +1,143 @@
+package admission
+
+import "time"
+
+const (
+	// burstWaitMax is the expected wait up to which a queue refuses nobody. The client libraries wait twice as long.
+	burstWaitMax = 5 * time.Second
+	// overloadWaitMax replaces burstWaitMax during an overload. A long queue would then only serve clients that are
+	// about to give up.
+	overloadWaitMax = time.Second
+	// overloadHold is how long an overload outlasts its last evidence, so that it covers the retries.
+	overloadHold = 5 * time.Second
+	// crowd logins may always wait, so that a stall refuses nobody.
+	crowd = 64
+)
+
+// Queue is the logins of one kind that wait on a loop, by the slots of their connections. The zero value is empty.
+type Queue struct {
+	entries []entry           // oldest first, including those that have left
+	members map[uint32]member // by slot
+	tickets uint32
+
+	overloadedUntil int64
+	rate            rate
+	returns         returns
+}
+
+type entry struct{ slot, ticket uint32 }
+
+type member struct {
+	ticket uint32 // tells the entries of a slot apart
+	since  int64
+}
+
+// Len returns the number of waiting logins.
+func (q *Queue) Len() int { return len(q.members) }
+
+// Has reports whether a connection waits.
+func (q *Queue) Has(slot uint32) bool {
+	_, waits := q.members[slot]
+	return waits
+}
+
+// Push adds a login, which must not be waiting.
+func (q *Queue) Push(slot uint32, now int64) {
+	if q.Len() == 0 {
+		q.entries, q.members = nil, map[uint32]member{} // frees the memory of a storm
+		q.rate.resume(now)
+	}
+	q.tickets++
+	q.entries = append(q.entries, entry{slot, q.tickets})
+	q.members[slot] = member{q.tickets, now}
+}
+
+func (q *Queue) isLive(e entry) bool {
+	m, waits := q.members[e.slot]
+	return waits && m.ticket == e.ticket
+}
+
+// first returns the oldest login. The queue must not be empty.
+func (q *Queue) first() uint32 {
+	for !q.isLive(q.entries[0]) {
+		q.entries = q.entries[1:]
+	}
+	return q.entries[0].slot
+}
+
+// Pop removes the oldest login, which the caller serves. The queue must not be empty.
+func (q *Queue) Pop(now int64) (slot uint32) {
+	slot = q.first()
+	delete(q.members, slot)
+	q.rate.observe(now, 1)
+	return slot
+}
+
+// Leave removes the login of a connection that has closed, and reports whether it was waiting. If the client has given
+// up in a long queue, the clients are less patient than burstWaitMax assumes, which begins an overload.
+func (q *Queue) Leave(slot uint32, now int64) (waited bool) {
+	m, waited := q.members[slot]
+	if !waited {
+		return false
+	}
+	delete(q.members, slot)
+	if q.Len() >= crowd && now-m.since > int64(overloadWaitMax) {
+		q.overloadedUntil = now + int64(overloadHold)
+	}
+	return true
+}
+
+// Overloaded reports whether the queue has lately refused or lost a login.
+func (q *Queue) Overloaded(now int64) bool { return now < q.overloadedUntil }
+
+// fits reports whether so many logins can be served in time.
+func (q *Queue) fits(logins int, now int64) bool {
+	if logins <= crowd {
+		return true
+	}
+	q.rate.observe(now, 0)
+	waitMax := burstWaitMax
+	if q.Overloaded(now) {
+		waitMax = overloadWaitMax
+	}
+	return !q.rate.known || float64(logins) <= q.rate.perSecond*waitMax.Seconds()
+}
+
+// Refuses reports whether a further login could not be served in time. The caller must then refuse it.
+func (q *Queue) Refuses(now int64) bool {
+	if q.fits(q.Len()+1, now) {
+		return false
+	}
+	q.overloadedUntil = now + int64(overloadHold)
+	return true
+}
+
+// PopExcess removes the newest login if it cannot be served in time. The caller must refuse it.
+func (q *Queue) PopExcess(now int64) (slot uint32, ok bool) {
+	if q.fits(q.Len(), now) {
+		return 0, false
+	}
+	q.overloadedUntil = now + int64(overloadHold)
+	for {
+		last := q.entries[len(q.entries)-1]
+		q.entries = q.entries[:len(q.entries)-1]
+		if q.isLive(last) {
+			delete(q.members, last.slot)
+			return last.slot, true
+		}
+	}
+}
+
+// Defer reserves a time at which a refused client is to return, and returns the delay until then.
+func (q *Queue) Defer(now int64) time.Duration { return q.returns.reserve(now, q.rate.perSecond) }
+
+func (q *Queue) backlog(now int64) Backlog {
+	b := Backlog{Waiting: int64(q.Len()), Deferred: q.returns.pending(now)}
+	if q.Len() > 0 {
+		b.Oldest = time.Duration(now - q.members[q.first()].since)
+	}
+	if b.Waiting+b.Deferred > 0 {
+		b.Rate = q.rate.perSecond
+	}
+	return b
+}

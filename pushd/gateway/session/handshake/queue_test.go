@@ -1,0 +1,118 @@
+package handshake_test
+
+import (
+	"encoding/json"
+	"fmt"
+	"io"
+	"regexp"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/admission"
+	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+)
+
+// starved is a node with one connected client, and without CPU time for a further login.
+type starved struct {
+	*sessiontest.Rig
+	connected *sessiontest.Client
+	verified  atomic.Int64
+}
+
+func (s *starved) Verify(token string, waited time.Duration) (auth.Identity, error) {
+	s.verified.Add(1)
+	return sessiontest.Tokens{}.Verify(token, waited)
+}
+
+func starve(t *testing.T, knobs ...string) *starved {
+	s := &starved{}
+	began := time.Now()
+	s.Rig = sessiontest.StartWith(t, false, func(shared *conn.Shared) {
+		shared.Access.Verifier = s
+		shared.Quota = &admission.Quota{Spent: func() time.Duration { return time.Since(began) }}
+	}, knobs...)
+	s.connected = s.WS("token=first&resume=1")
+	s.Do(func() {
+		s.Node.Quota.Set(1e-6)
+		s.Conns.Admission.Ready(s.Loop.Now())
+		s.Conns.Admission.Spend(time.Second)
+	})
+	return s
+}
+
+func (s *starved) ask(p push.Proto, query string, headers ...string) *sessiontest.Raw {
+	c := s.Raw()
+	_ = c.SetDeadline(time.Now().Add(2 * time.Minute))
+	c.Send(sessiontest.Request(p, query, headers...))
+	return c
+}
+
+func (s *starved) awaitWaiting(n int) {
+	s.T.Helper()
+	s.Eventually(fmt.Sprint(n, " logins wait"), func() bool { return s.Conns.Admission.Requests.Len() == n })
+}
+
+func TestLoginsWaitWhileConnectedClientsAreServed(t *testing.T) {
+	t.Parallel()
+	s := starve(t, "handshake.pending_max", "16")
+	var waiting []*sessiontest.Raw
+	for i := range 40 {
+		waiting = append(waiting, s.ask(push.ProtoStream, fmt.Sprint("token=u", i)))
+		s.awaitWaiting(i + 1)
+	}
+	s.Send("first", "1", slab.Meta{})
+	s.connected.ExpectData("1")
+	s.ask(push.ProtoPoll, "token=first&last="+s.connected.Hello.Str("pos")).Response(200)
+
+	for _, c := range waiting[:30] {
+		c.Close()
+	}
+	s.awaitWaiting(10)
+	s.Node.Quota.Set(0)
+	for _, c := range waiting[30:] {
+		c.Response(200)
+	}
+	if got := s.verified.Load(); got != 2+10 {
+		t.Errorf("%d tokens were verified, although 30 of 42 clients had left", got)
+	}
+}
+
+func TestRefusedLoginIsToldWhenToReturn(t *testing.T) {
+	t.Parallel()
+	s := starve(t)
+	for i := range 100 {
+		s.ask(push.ProtoStream, fmt.Sprint("token=u", i))
+	}
+	s.Eventually("the excess is refused", func() bool { return s.Conns.Admission.Backlog(s.Loop.Now()).Deferred > 0 })
+
+	response := s.ask(push.ProtoStream, "token=program").Response(503)
+	var refusal struct {
+		Code    string
+		RetryMS int `json:"retry_ms"`
+	}
+	if err := json.NewDecoder(response.Body).Decode(&refusal); err != nil || refusal.Code != "busy" || refusal.RetryMS < 1000 ||
+		response.Header.Get("Retry-After") != fmt.Sprint((refusal.RetryMS+999)/1000) {
+		t.Errorf("a program gets %+v, %v, %v", refusal, response.Header, err)
+	}
+
+	page := s.ask(push.ProtoWS, "token=page", "Sec-WebSocket-Protocol: push.v1")
+	page.Response(101)
+	if frame := string(page.Frame().Payload); !strings.Contains(frame, `"code":"busy"`) || !strings.Contains(frame, `"retry_ms":`) {
+		t.Errorf("a page gets %s", frame)
+	}
+	page.ExpectClose(push.CloseBusy)
+
+	events, err := io.ReadAll(s.ask(push.ProtoSSE, "token=source").Response(200).Body) // any other status ends an EventSource
+	if err != nil || !regexp.MustCompile(`^retry: \d{4,}\n\nevent: refused\n`).Match(events) || strings.HasPrefix(string(events), "retry: 1000\n") {
+		t.Errorf("an EventSource gets %q, %v", events, err)
+	}
+	if got := s.verified.Load(); got != 1 {
+		t.Errorf("%d tokens were verified", got)
+	}
+}
