@@ -45,9 +45,7 @@ func (b *relayBatch) add(body []byte, from routing.Source) message.Outcome {
 	}
 	msg, dropped := b.encode(s, user, age)
 	if dropped == push.DropMemory && user == nil { // the other gateways have logged it
-		if log := b.p.Router.Logs.Of(s.Group.Val); log != nil {
-			log.Interrupt()
-		}
+		b.p.Router.Logs.Of(s.Group.Val).Interrupt()
 	}
 	if dropped != push.DropNone {
 		return message.Routed

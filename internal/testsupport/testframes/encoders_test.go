@@ -88,7 +88,7 @@ func logged(t *testing.T, tail []byte) []byte {
 	r.Router.Logs.Open("news").Search(nil, func() {})
 	msg, space, _ := r.Messages.New(len(tail), slab.Meta{})
 	copy(space, tail)
-	msg, _ = r.Router.Logs.Append([]byte("news"), msg, 1)
+	msg, _ = r.Router.Logs.Of([]byte("news")).Append(msg, 1, func(int) bool { return false })
 	defer r.Messages.Release(msg)
 	return regexp.MustCompile(`[0-9a-f]{16}`).ReplaceAll(r.Messages.Tail(msg), []byte(groupPos))
 }

@@ -69,8 +69,8 @@ func (f *Fleet) takeLog(offer []byte, done func()) bool {
 		return false
 	}
 	log := f.router.HoldLog(group)
-	if log != nil {
+	if log.Exists() {
 		log.Search(&oldest, done)
 	}
-	return log != nil
+	return log.Exists()
 }

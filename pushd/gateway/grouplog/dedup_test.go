@@ -21,7 +21,7 @@ func TestReplacedMessageKeepsItsID(t *testing.T) {
 			g.Messages.Unheard = func(*slab.Meta) { t.Errorf("%s: the ID was forgotten", name) }
 			g.Open("room")
 			msg, _, _ := g.Messages.New(0, slab.Meta{ID: 1})
-			msg, _ = g.Append(room, msg, 1)
+			msg, _ = g.Of(room).Append(msg, 1, allLoops)
 			g.Messages.Release(msg)
 			g.start()
 		})

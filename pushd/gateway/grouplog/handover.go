@@ -1,6 +1,7 @@
 package grouplog
 
 import (
+	"fmt"
 	"math"
 	"slices"
 
@@ -28,19 +29,18 @@ func (s *Set) Track() *handover.Changes {
 // Record describes the log of a group for TakeOver, or says that there is none. Its messages are sent through out.
 func (s *Set) Record(group string, out *slab.Outgoing) (e handover.Enc) {
 	saved := logRecord{group: group}
-	l := s.Of([]byte(group))
-	if l == nil {
-		saved.removed = true
+	if log := s.Of([]byte(group)); log.Exists() {
+		log.save(&saved, out)
 	} else {
-		l.save(&saved, out)
+		saved.removed = true
 	}
 	saved.Append(&e)
 	return e
 }
 
-func (l *Log) save(to *logRecord, out *slab.Outgoing) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (log Log) save(to *logRecord, out *slab.Outgoing) {
+	l := log.lock()
+	defer l.unlock()
 	if !l.agreed {
 		return
 	}
@@ -52,8 +52,12 @@ func (l *Log) save(to *logRecord, out *slab.Outgoing) {
 	}
 }
 
-// changed marks the log for the next round of a pre-copy. The caller holds l.mu.
-func (l *Log) changed() { l.set.changes.Note(l.name) }
+// changed marks the log for the next round of a pre-copy. The caller holds the lock.
+func (l *activeLog) changed() {
+	if l.set.changes.Tracking() && !l.dropped {
+		l.set.changes.Note(l.name())
+	}
+}
 
 // TakeOver replaces or removes a log as a Record says. It applies no limit, because the knobs that
 // were set on this node arrive later.
@@ -66,9 +70,12 @@ func (s *Set) TakeOver(record []byte, in *slab.Incoming) error {
 		s.Drop(saved.group)
 		return nil
 	}
-	l := s.open(saved.group, math.MaxInt64)
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	log := s.open(saved.group, math.MaxInt64)
+	if !log.Exists() {
+		return fmt.Errorf("there is no room for the log of group %q", saved.group)
+	}
+	l := log.lock()
+	defer l.unlock()
 	l.interrupt()
 	if saved.base == 0 {
 		return nil
@@ -88,10 +95,10 @@ func (s *Set) TakeOver(record []byte, in *slab.Incoming) error {
 
 // Oldest returns the position before the oldest message of a group's log.
 func (s *Set) Oldest(group string) (Position, bool) {
-	l := s.Of([]byte(group))
-	if l == nil {
+	log := s.Of([]byte(group))
+	if !log.Exists() {
 		return 0, false
 	}
-	_, p, ok := l.Start(0)
+	_, p, ok := log.Start(0)
 	return p, ok
 }

@@ -40,9 +40,9 @@ func (i *imported) expire(now uint32) {
 }
 
 // noteImported records a message that was copied for a version of the log.
-func (l *Log) noteImported(hash Position, version uint32) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (l *activeLog) noteImported(hash Position, version uint32) {
+	l.lock()
+	defer l.unlock()
 	if version != l.version {
 		return
 	}
@@ -54,18 +54,18 @@ func (l *Log) noteImported(hash Position, version uint32) {
 
 // NoteResumed records that a connection's position was found at a place. So it has had the copied messages, or will
 // read them.
-func (l *Log) NoteResumed(h push.Handle, p Place) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (log Log) NoteResumed(h push.Handle, p Place) {
+	l := log.lock()
+	defer l.unlock()
 	if l.imported.hashes != nil && p.version == l.version {
 		l.imported.resumed[h] = struct{}{}
 	}
 }
 
 // HasResumed reports whether a connection must skip the messages with the tag Repeat.
-func (l *Log) HasResumed(h push.Handle) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (log Log) HasResumed(h push.Handle) bool {
+	l := log.lock()
+	defer l.unlock()
 	_, ok := l.imported.resumed[h]
 	return ok
 }

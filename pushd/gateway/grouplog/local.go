@@ -28,7 +28,7 @@ func (p Position) afterLocal() Position { return p + 1 + rand.N[Position](localS
 func (p Position) near(other Position) bool { return p-other+nearMax < 2*nearMax }
 
 // forgetLocal is called when the log adopts another gateway's positions. A client can still be owed a recent local message.
-func (l *Log) forgetLocal() {
+func (l *activeLog) forgetLocal() {
 	if int64(msclock.Since(l.set.Clock(), l.localAt)) >= l.set.TTL.Get().Milliseconds() {
 		l.localAt = 0
 	}

@@ -3,10 +3,10 @@ package grouplog
 import (
 	"container/list"
 	"math/rand/v2"
-	"sync"
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/grouptable"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -30,32 +30,29 @@ type entry struct {
 // entryCost is added to a message's bytes for its head and its entry.
 const entryCost = 64
 
-// Log is the recent messages of one group. It is safe for concurrent use.
-type Log struct {
-	set  *Set
-	name string
+// activeLog is a log with everything that its record lacks; see record.go. The lock of its stripe guards it.
+type activeLog struct {
+	*record
+	set    *Set
+	stripe *stripe
+	row    grouptable.Row
 
-	mu      sync.Mutex
-	entries []entry  // oldest first; the last one has the index head
-	base    Position // before the first entry
-	head    Index
+	entries []entry // oldest first; the last one has the index head
 	bytes   int64
 	inClass *list.Element // see sizeClasses, whose lock guards it
 	agreed  bool          // the positions are those of the other gateways. Until then, messages carry none
-	version uint32        // changes when an index comes to mean another message
 	walked  []Index       // by loop: the last message that the loop has begun to give to its members
-	used    uint32        // ms clock when the group last had members
-	evicted uint32        // ms clock of the newest message that was dropped for lack of space; 0 for none
-	localAt uint32        // ms clock of the last local message; 0 for none
 	search
 
 	imported imported
 }
 
-func (l *Log) first() Index { return l.head - Index(len(l.entries)) }
+func (l *activeLog) name() string { return l.set.Groups.Name(l.row) }
+
+func (l *activeLog) first() Index { return l.head - Index(len(l.entries)) }
 
 // positionAt returns the position after a message, which must be from first to head.
-func (l *Log) positionAt(i Index) Position {
+func (l *activeLog) positionAt(i Index) Position {
 	if i == l.first() {
 		return l.base
 	}
@@ -63,7 +60,7 @@ func (l *Log) positionAt(i Index) Position {
 }
 
 // find returns the index of a position. Most clients have a recent position.
-func (l *Log) find(p Position) (at Index, ok bool) {
+func (l *activeLog) find(p Position) (at Index, ok bool) {
 	for i := l.head; i >= l.first() && l.agreed; i-- {
 		switch own := l.positionAt(i); {
 		case own == p:
@@ -75,15 +72,15 @@ func (l *Log) find(p Position) (at Index, ok bool) {
 	return at, at != 0
 }
 
-func (l *Log) cost(msg slab.Ref) int64 { return int64(l.set.Messages.Meta(msg).Len) + entryCost }
+func (l *activeLog) cost(msg slab.Ref) int64 { return int64(l.set.Messages.Meta(msg).Len) + entryCost }
 
-func (l *Log) account(n int64) {
+func (l *activeLog) account(n int64) {
 	l.bytes += n
 	l.set.bytes.Add(n)
 	l.set.sizes.move(l, l.bytes-n)
 }
 
-func (l *Log) dropOldest() {
+func (l *activeLog) dropOldest() {
 	l.changed()
 	e := l.entries[0]
 	if l.base, l.entries = e.pos, l.entries[1:]; len(l.entries) == 0 {
@@ -93,7 +90,7 @@ func (l *Log) dropOldest() {
 	l.set.Messages.Release(e.msg)
 }
 
-func (l *Log) dropAll() {
+func (l *activeLog) dropAll() {
 	for len(l.entries) > 0 {
 		l.dropOldest()
 	}
@@ -103,30 +100,35 @@ func (l *Log) dropAll() {
 const shareOfLog = 8
 
 // trim applies the limits of a single log.
-func (l *Log) trim() {
+func (l *activeLog) trim() {
 	count, limit := int(l.set.MessagesMax.Get()), l.set.BytesMax.Get()
 	for len(l.entries) > 0 && (len(l.entries) > count || l.bytes > limit/shareOfLog) {
 		l.evictOldest()
 	}
 }
 
-func (l *Log) evictOldest() {
+func (l *activeLog) evictOldest() {
 	l.evicted = max(1, l.entries[0].at)
 	l.dropOldest()
 }
 
 // Overflowed reports whether the log lacks the space for the messages of the given time.
-func (l *Log) Overflowed(within time.Duration) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (log Log) Overflowed(within time.Duration) bool {
+	l := log.lock()
+	defer l.unlock()
 	return l.evicted != 0 && int64(l.set.Clock()-l.evicted) < within.Milliseconds()
 }
 
-// append is described at Set.Append.
-func (l *Log) append(msg slab.Ref, mark uint64) (slab.Ref, Tag) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.dropped { // since Set.Append found it; nothing would release the message
+// Append adds a message. It takes over the caller's reference, and returns the message to send in its place. mark names
+// the message on all nodes that get it, or is Local. receives reports whether the message goes to a loop.
+func (log Log) Append(msg slab.Ref, mark uint64, receives func(loop int) bool) (slab.Ref, Tag) {
+	if !log.Exists() {
+		return msg, 0
+	}
+	defer log.set.enforceBytesMax()
+	l := log.lock()
+	defer l.unlock()
+	if l.dropped { // nothing would release the message
 		return msg, 0
 	}
 	messages, pos := l.set.Messages, l.positionAt(l.head).after(mark)
@@ -150,6 +152,11 @@ func (l *Log) append(msg slab.Ref, mark uint64) (slab.Ref, Tag) {
 	messages.Retain(msg, 1)
 	l.entries = append(l.entries, entry{pos, msg, l.set.Clock()})
 	l.head++
+	for loop := range l.walked {
+		if !receives(loop) {
+			l.walked[loop] = l.head
+		}
+	}
 	l.changed()
 	l.account(l.cost(msg))
 	l.trim()
@@ -157,14 +164,14 @@ func (l *Log) append(msg slab.Ref, mark uint64) (slab.Ref, Tag) {
 }
 
 // interrupt forgets all positions, because a message is missing.
-func (l *Log) interrupt() {
+func (l *activeLog) interrupt() {
 	l.changed()
 	l.dropAll()
 	l.base, l.agreed, l.cut = Position(rand.Uint64()), false, 0
 	l.nextVersion()
 }
 
-func (l *Log) nextVersion() {
+func (l *activeLog) nextVersion() {
 	l.version++
 	l.imported = imported{}
 }
@@ -176,32 +183,32 @@ type Place struct {
 }
 
 // Now returns the place from which a loop gives messages to a member that joins now.
-func (l *Log) Now(loop int) Place {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (log Log) Now(loop int) Place {
+	l := log.lock()
+	defer l.unlock()
 	return Place{l.walked[loop], l.version}
 }
 
 // Valid reports whether the messages after a place are still those that followed it.
-func (l *Log) Valid(p Place) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	return p.version == l.version
+func (log Log) Valid(p Place) bool {
+	l := log.lock()
+	defer l.unlock()
+	return p.version == l.version && !l.dropped
 }
 
 // Find returns the place of a position.
-func (l *Log) Find(p Position) (Place, bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (log Log) Find(p Position) (Place, bool) {
+	l := log.lock()
+	defer l.unlock()
 	at, ok := l.find(p)
 	return Place{at, l.version}, ok
 }
 
 // Start returns the place and the position of an index, or of the oldest one after it that the log
 // still has. ok is false while the log has no positions.
-func (l *Log) Start(at Index) (_ Place, _ Position, ok bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (log Log) Start(at Index) (_ Place, _ Position, ok bool) {
+	l := log.lock()
+	defer l.unlock()
 	at = max(at, l.first())
 	return Place{at, l.version}, l.positionAt(at), l.agreed
 }
@@ -209,10 +216,10 @@ func (l *Log) Start(at Index) (_ Place, _ Position, ok bool) {
 // Read offers the messages after a place, as long as take accepts them, and moves the place. take gets
 // a reference with each message that it accepts, and must not use the log. Read returns cursor.Gap
 // and offers nothing if the log does not have the next message, and cursor.Fetch if messages are left.
-func (l *Log) Read(p *Place, take func(slab.Ref) bool) cursor.Action {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if p.version != l.version || cursor.Replay(int64(p.At-l.first())) == cursor.Gap {
+func (log Log) Read(p *Place, take func(slab.Ref) bool) cursor.Action {
+	l := log.lock()
+	defer l.unlock()
+	if p.version != l.version || l.dropped || cursor.Replay(int64(p.At-l.first())) == cursor.Gap {
 		return cursor.Gap
 	}
 	for ; p.At < l.head; p.At++ {
@@ -235,9 +242,12 @@ type Walk struct {
 }
 
 // Walk notes that a loop begins to give a message to its members.
-func (l *Log) Walk(loop int, tag Tag) Walk {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (log Log) Walk(loop int, tag Tag) Walk {
+	l := log.lock()
+	defer l.unlock()
+	if l.dropped {
+		return Walk{}
+	}
 	w, at := Walk{Index: l.head - Index((Tag(l.head)-tag)&^tagBit)}, l.walked[loop]
 	switch cursor.Live(int64(w.Index-at), false) {
 	case cursor.None:
@@ -256,15 +266,41 @@ func (l *Log) Walk(loop int, tag Tag) Walk {
 }
 
 // Skip is Walk for a loop that has no receivers.
-func (l *Log) Skip(loop int, tag Tag) {
-	for _, msg := range l.Walk(loop, tag).Earlier {
-		l.set.Messages.Release(msg)
+func (log Log) Skip(loop int, tag Tag) {
+	for _, msg := range log.Walk(loop, tag).Earlier {
+		log.set.Messages.Release(msg)
 	}
 }
 
+// Joined notes that a loop has its first member of the group. It must not run together with Append.
+func (log Log) Joined(loop int) {
+	if log.Exists() {
+		l := log.lock()
+		defer l.unlock()
+		l.walked[loop] = l.head
+	}
+}
+
+// Left notes that the last member of the group has left.
+func (log Log) Left() {
+	if log.Exists() {
+		l := log.lock()
+		defer l.unlock()
+		l.noteUse()
+		l.set.awaitUnused(l)
+	}
+}
+
+func (l *activeLog) noteUse() {
+	l.used = l.set.Clock()
+	l.changed()
+}
+
 // Interrupt notes that this node lacks a message of the log.
-func (l *Log) Interrupt() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.interrupt()
+func (log Log) Interrupt() {
+	if log.Exists() {
+		l := log.lock()
+		defer l.unlock()
+		l.interrupt()
+	}
 }

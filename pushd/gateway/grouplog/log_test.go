@@ -11,10 +11,13 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/grouptable"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
 var room = []byte("room")
+
+func allLoops(int) bool { return true }
 
 // world is the gateways of one group. Queries and their answers wait in steps, like messages.
 type world struct {
@@ -39,11 +42,15 @@ func newWorld(t testing.TB, gateways int) *world {
 		if err != nil {
 			t.Fatal(err)
 		}
+		groups, err := grouptable.New()
+		if err != nil {
+			t.Fatal(err)
+		}
 		r := knob.NewRegistry()
 		limit := func(name string, value int64) *knob.Int {
 			return r.Int(knob.Spec{Name: name, Unit: "messages", Risk: knob.Low, Help: "A limit."}, value, 0, 1<<30)
 		}
-		g := &gateway{world: w, epoch: fmt.Sprint("e", i), knobs: r, Set: New(Config{Loops: 1, Messages: messages,
+		g := &gateway{world: w, epoch: fmt.Sprint("e", i), knobs: r, Set: New(Config{Loops: 1, Groups: groups, Messages: messages,
 			Clock: func() uint32 { return w.now }, Nanos: func() int64 { return int64(w.now) * 1e6 },
 			MessagesMax: limit("log.messages_max", 50), BytesMax: limit("log.size_max", 1<<20), GroupsMax: limit("groups.max", 2),
 			TTL: r.Duration(knob.Spec{Name: "log.ttl", Risk: knob.Low, Help: "A limit."}, time.Minute, 0, time.Hour)})}
@@ -54,6 +61,7 @@ func newWorld(t testing.TB, gateways int) *world {
 				t.Errorf("%d bytes of messages are left, and %d are counted", messages.Bytes(), g.Bytes())
 			}
 			messages.Close()
+			groups.Close()
 		})
 	}
 	return w
@@ -107,7 +115,7 @@ func (g *gateway) addTo(group []byte, n int, mark uint64) (Tag, *Position) {
 	tail := fmt.Sprintf(`"data":%d}`, n)
 	msg, b, _ := g.Messages.New(len(tail), slab.Meta{})
 	copy(b, tail)
-	msg, tag := g.Append(group, msg, mark)
+	msg, tag := g.Of(group).Append(msg, mark, allLoops)
 	defer g.Messages.Release(msg)
 	if tail := g.Messages.Tail(msg); Stamped(tail) {
 		p, _ := ParsePosition(string(tail[len(stampKey):][:positionLen]))
@@ -133,11 +141,17 @@ func (g *gateway) resume(p Position) (got []int, ok bool) {
 	return got, ok && l.Read(&place, func(msg slab.Ref) bool { got = append(got, g.number(msg)); return true }) == cursor.None
 }
 
+func (log Log) headIndex() Index {
+	l := log.lock()
+	defer l.unlock()
+	return l.head
+}
+
 func (g *gateway) start() Position {
 	l := g.Open("room")
 	l.Search(nil, func() {})
 	g.world.settle()
-	_, p, _ := l.Start(l.head)
+	_, p, _ := l.Start(l.headIndex())
 	return p
 }
 
@@ -230,7 +244,7 @@ func TestLimits(t *testing.T) {
 		}
 		f(positions[49], -1)
 		f(positions[50], 0) // the position of a quiet group does not expire
-		if g.Open("a") == nil || g.Open("b") == nil || g.Open("c") == nil || g.Open("d") != nil {
+		if !g.Open("a").Exists() || !g.Open("b").Exists() || !g.Open("c").Exists() || g.Open("d").Exists() {
 			t.Error("there must be room for twice groups.max logs")
 		}
 	})
@@ -267,7 +281,9 @@ func TestWalksFollowTheLog(t *testing.T) {
 func FuzzAnswer(f *testing.F) {
 	w := newWorld(f, 1)
 	g := w.gateways[0]
-	g.Open("room").agreed = true
+	l := g.Open("room").lock()
+	l.agreed = true
+	l.unlock()
 	g.add(1)
 	q := query{group: "room", from: g.epoch, wants: []uint64{1}}
 	f.Add(q.encode())
@@ -292,7 +308,7 @@ func TestDroppedLogKeepsNoMessage(t *testing.T) {
 	l := g.Open("room")
 	g.Drop("room")
 	msg, _, _ := g.Messages.New(1, slab.Meta{})
-	msg, tag := l.append(msg, 1)
+	msg, tag := l.Append(msg, 1, allLoops)
 	if g.Messages.Release(msg); tag != 0 || g.Bytes() != 0 {
 		t.Errorf("the tag is %d, and %d bytes are logged", tag, g.Bytes())
 	}

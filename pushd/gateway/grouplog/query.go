@@ -71,12 +71,12 @@ func decodeQuery(b []byte) (q query) {
 // this node has no positions for the group. epoch is this node's.
 func (s *Set) Answer(encoded []byte, epoch string, bytesMax int64) []byte {
 	q := decodeQuery(encoded)
-	l := s.Of([]byte(q.group))
-	if l == nil {
+	log := s.Of([]byte(q.group))
+	if !log.Exists() {
 		return nil
 	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	l := log.lock()
+	defer l.unlock()
 	var e handover.Enc
 	if !l.agreed {
 		if l.cut != 0 { // its own query came first, so the asking gateway must not start positions of its own

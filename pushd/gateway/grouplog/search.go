@@ -58,21 +58,21 @@ const (
 
 // Search calls done when the log has positions, and has the position want if another gateway knows
 // it. want may be nil. done must not wait, and may be called before Search returns.
-func (l *Log) Search(want *Position, done func()) {
-	l.mu.Lock()
+func (log Log) Search(want *Position, done func()) {
+	l := log.lock()
 	l.waiting = append(l.waiting, request{want, done})
 	idle := !l.searching
 	l.searching = true
-	if l.mu.Unlock(); idle {
+	if l.unlock(); idle {
 		l.nextRound(nil)
 	}
 }
 
-func (l *Log) nextRound(finished []request) {
-	l.mu.Lock()
+func (l *activeLog) nextRound(finished []request) {
+	l.lock()
 	r := &round{requests: l.waiting}
 	l.waiting, l.searching, l.cut = nil, len(r.requests) > 0, 0
-	l.mu.Unlock()
+	l.unlock()
 	for _, q := range finished {
 		q.done()
 	}
@@ -82,7 +82,7 @@ func (l *Log) nextRound(finished []request) {
 }
 
 // missing returns the wanted positions that the log does not have.
-func (l *Log) missing(r *round) (wants []uint64) {
+func (l *activeLog) missing(r *round) (wants []uint64) {
 	seen := map[Position]bool{}
 	for _, q := range r.requests {
 		if q.want == nil || seen[*q.want] || len(wants) == wantsMax {
@@ -96,36 +96,41 @@ func (l *Log) missing(r *round) (wants []uint64) {
 	return wants
 }
 
-func (l *Log) ask(r *round) {
-	l.mu.Lock()
-	q := query{group: l.name, from: r.from, wants: l.missing(r)}
+func (l *activeLog) ask(r *round) {
+	l.lock()
+	q := query{from: r.from, wants: l.missing(r)}
 	needed := !l.dropped && (!l.agreed || len(q.wants) > 0)
-	l.mu.Unlock()
+	if needed {
+		q.group = l.name()
+	}
+	l.unlock()
 	peers := l.set.peers.Load()
-	done := func(answers [][]byte, exact bool, steady time.Duration) { l.answered(r, answers, exact, steady) }
-	if needed && peers != nil && (*peers).AskLogs(l.name, r.from, q.encode(), l.noteCut, done) {
+	done := func(answers [][]byte, exact bool, steady time.Duration) {
+		l.answered(r, q.group, answers, exact, steady)
+	}
+	if needed && peers != nil && (*peers).AskLogs(q.group, r.from, q.encode(), l.noteCut, done) {
 		return
 	}
-	l.mu.Lock()
+	l.lock()
 	l.startOwn()
-	l.mu.Unlock()
+	l.unlock()
 	l.nextRound(r.requests)
 }
 
-func (l *Log) noteCut() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+func (l *activeLog) noteCut() {
+	l.lock()
+	defer l.unlock()
 	l.cut, l.cutPos = l.head, l.positionAt(l.head)
 }
 
-func (l *Log) answered(r *round, answers [][]byte, exact bool, steady time.Duration) {
-	l.mu.Lock()
+func (l *activeLog) answered(r *round, group string, answers [][]byte, exact bool, steady time.Duration) {
+	l.lock()
 	pause, again := l.decide(r, answers, exact)
 	copied, version := l.copied, l.version
 	l.cut, l.copied = 0, nil
-	l.mu.Unlock()
+	l.unlock()
 	l.set.enforceBytesMax()
-	l.reportCopied(copied, version, steady)
+	l.reportCopied(group, copied, version, steady)
 	switch {
 	case !again:
 		l.nextRound(r.requests)
@@ -136,22 +141,22 @@ func (l *Log) answered(r *round, answers [][]byte, exact bool, steady time.Durat
 	}
 }
 
-func (l *Log) reportCopied(entries []copiedEntry, version uint32, steady time.Duration) {
+func (l *activeLog) reportCopied(group string, entries []copiedEntry, version uint32, steady time.Duration) {
 	for _, e := range entries {
 		age := time.Duration(msclock.Since(l.set.Clock(), e.at))*time.Millisecond - roundingMax
 		safe := max(age, steady)
-		if l.set.GroupIsNewer != nil && l.set.GroupIsNewer(l.name, safe) { // an older member may need the repeat replayed
+		if l.set.GroupIsNewer != nil && l.set.GroupIsNewer(group, safe) { // an older member may need the repeat replayed
 			l.noteImported(e.hash, version)
 		}
 		if l.set.Copied != nil {
-			l.set.Copied(l.name, unstamped(l.set.Messages.Tail(e.msg)), e.at, safe)
+			l.set.Copied(group, unstamped(l.set.Messages.Tail(e.msg)), e.at, safe)
 		}
 		l.set.Messages.Release(e.msg)
 	}
 }
 
 // decide applies the answers, or says when to ask again.
-func (l *Log) decide(r *round, answers [][]byte, exact bool) (pause time.Duration, again bool) {
+func (l *activeLog) decide(r *round, answers [][]byte, exact bool) (pause time.Duration, again bool) {
 	best, busy := bestAnswer(answers)
 	copying := r.from != ""
 	switch {
@@ -165,6 +170,8 @@ func (l *Log) decide(r *round, answers [][]byte, exact bool) (pause time.Duratio
 		r.busy++
 		return busyPause, true
 	case best == nil:
+	case !l.agreed && best.count == 0: // there is nothing to copy
+		l.adopt(best)
 	case best.found > 0 && !copying && len(l.missing(r)) > 0:
 		r.from = best.epoch
 		return 0, true
@@ -176,7 +183,7 @@ func (l *Log) decide(r *round, answers [][]byte, exact bool) (pause time.Duratio
 }
 
 // startOwn makes the log's own positions valid, unless it has adopted others.
-func (l *Log) startOwn() {
+func (l *activeLog) startOwn() {
 	if !l.agreed && !l.dropped {
 		l.restamp(0)
 	}
@@ -184,7 +191,7 @@ func (l *Log) startOwn() {
 
 // restamp shifts the positions of the messages, and writes them into the messages. Without memory for
 // that, it starts an empty log and returns false.
-func (l *Log) restamp(shift Position) bool {
+func (l *activeLog) restamp(shift Position) bool {
 	l.changed()
 	messages := l.set.Messages
 	defer func() { l.agreed = true }()
@@ -203,7 +210,7 @@ func (l *Log) restamp(shift Position) bool {
 }
 
 // adopt takes another gateway's position at the cut, and its messages before the cut.
-func (l *Log) adopt(a *answer) {
+func (l *activeLog) adopt(a *answer) {
 	older, base := a.messages(l.set)
 	shift := a.head - l.cutPos
 	if shared := slices.IndexFunc(older, func(e entry) bool { return e.pos == l.base }); l.agreed && shift == 0 && shared >= 0 {
@@ -225,7 +232,7 @@ func (l *Log) adopt(a *answer) {
 	}
 }
 
-func (l *Log) prepend(older []entry, base Position) {
+func (l *activeLog) prepend(older []entry, base Position) {
 	l.changed()
 	before := base
 	for _, e := range older {
@@ -238,7 +245,7 @@ func (l *Log) prepend(older []entry, base Position) {
 	l.trim()
 }
 
-func (l *Log) release(entries []entry) {
+func (l *activeLog) release(entries []entry) {
 	for _, e := range entries {
 		l.set.Messages.Release(e.msg)
 	}

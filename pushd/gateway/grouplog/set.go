@@ -2,6 +2,8 @@
 // A group has a log on a gateway from its first resumable subscription there until replay.ttl after
 // its last member has left. The messages are outside the Go heap and shared with the queues.
 //
+// An idle log is only a record in the group table (record.go).
+//
 // A position is valid on every gateway that has had the same messages (position.go). A new log takes
 // its positions from the group's other gateways, and copies their messages on demand (search.go).
 // Whenever logs differ, a position is not found and the client gets a gap.
@@ -15,14 +17,14 @@
 package grouplog
 
 import (
-	"maps"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/msclock"
+	"github.com/pushfleet/pushfleet/pushd/gateway/grouptable"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
@@ -33,6 +35,7 @@ const Broadcasts = ""
 // Config is what New needs.
 type Config struct {
 	Loops       int
+	Groups      *grouptable.Table
 	Messages    *slab.Messages
 	Clock       func() uint32 // the node's wrapping millisecond clock
 	Nanos       func() int64  // the same clock in ns; needed only with peers
@@ -59,12 +62,30 @@ type Set struct {
 	sizes   sizeClasses
 	changes handover.Changes
 
-	mu   sync.RWMutex
-	logs map[string]*Log
+	mu      sync.RWMutex // guards which groups have a log; is taken before the lock of a log
+	lastID  uint32
+	records []record // by row. The lock of its stripe guards a record; its id changes under both locks
+	stripes [stripes]stripe
+
+	unusedMu sync.Mutex  // is taken after the lock of a log
+	unused   []unusedLog // about in the order of their last use
+}
+
+// unusedLog is a log whose group may have had no members since a time.
+type unusedLog struct {
+	row   grouptable.Row
+	id    uint32
+	since uint32
 }
 
 // New returns a set without logs.
-func New(c Config) *Set { return &Set{Config: c, logs: map[string]*Log{}} }
+func New(c Config) *Set {
+	s := &Set{Config: c, records: grouptable.Column[record](c.Groups, 1)}
+	for i := range s.stripes {
+		s.stripes[i].active = map[grouptable.Row]*activeLog{}
+	}
+	return s
+}
 
 // Len returns the number of logs.
 func (s *Set) Len() int64 { return s.count.Load() }
@@ -72,135 +93,193 @@ func (s *Set) Len() int64 { return s.count.Load() }
 // Bytes returns the size of all logged messages.
 func (s *Set) Bytes() int64 { return s.bytes.Load() }
 
-// Of returns the log of a group, or nil.
-func (s *Set) Of(group []byte) *Log {
+// Of returns the log of a group, if there is one.
+func (s *Set) Of(group []byte) Log {
 	if s.count.Load() == 0 {
-		return nil
+		return Log{}
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.logs[string(group)]
+	return s.at(s.Groups.Find(group))
 }
 
-// Open returns the log of a group, and creates it if necessary. It returns nil if there are too many.
-func (s *Set) Open(group string) *Log { return s.open(group, 2*s.GroupsMax.Get()) }
+// At is Of for a row that the caller holds.
+func (s *Set) At(row grouptable.Row) Log {
+	if s.count.Load() == 0 {
+		return Log{}
+	}
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.at(row)
+}
 
-func (s *Set) open(group string, limit int64) *Log {
+func (s *Set) at(row grouptable.Row) Log {
+	if id := s.records[row].id; id != 0 {
+		return Log{s, row, id}
+	}
+	return Log{}
+}
+
+// Open returns the log of a group, and creates it if necessary. It returns no log if there are too many.
+func (s *Set) Open(group string) Log { return s.open(group, 2*s.GroupsMax.Get()) }
+
+func (s *Set) open(group string, limit int64) Log {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	l := s.logs[group]
-	if l == nil && int64(len(s.logs)) < limit {
-		l = &Log{set: s, name: group, base: Position(rand.Uint64()), head: firstIndex, walked: slices.Repeat([]Index{firstIndex}, s.Loops)}
-		s.logs[group] = l
-		s.count.Add(1)
+	log := s.at(s.Groups.Find([]byte(group)))
+	if !log.Exists() {
+		return s.create(group, limit)
 	}
-	if l != nil {
-		l.mu.Lock()
-		l.used = s.Clock()
-		l.changed()
-		l.mu.Unlock()
-	}
-	return l
+	l := log.lock()
+	defer l.unlock()
+	l.noteUse()
+	return log
 }
 
-// Append adds a message to the log of a group, if there is one. It takes over the caller's reference,
-// and returns the message to send in its place. mark names the message on all nodes that get it, or is Local.
-func (s *Set) Append(group []byte, msg slab.Ref, mark uint64) (slab.Ref, Tag) {
-	l := s.Of(group)
-	if l == nil {
-		return msg, 0
+func (s *Set) create(group string, limit int64) Log {
+	if s.count.Load() >= limit {
+		return Log{}
 	}
-	defer s.enforceBytesMax()
-	return l.append(msg, mark)
-}
-
-// Joined notes that a loop has its first member of a group. It must not run together with Append.
-func (s *Set) Joined(group string, loop int) {
-	if l := s.Of([]byte(group)); l != nil {
-		l.mu.Lock()
-		l.walked[loop] = l.head
-		l.mu.Unlock()
+	row := s.Groups.Hold([]byte(group))
+	if row == 0 {
+		return Log{}
 	}
-}
-
-// Left notes that the last member of a group has left.
-func (s *Set) Left(group string) {
-	if l := s.Of([]byte(group)); l != nil {
-		l.mu.Lock()
-		l.used = s.Clock()
-		l.changed()
-		l.mu.Unlock()
-	}
+	s.count.Add(1)
+	s.lastID = max(1, s.lastID+1)
+	log, stripe := Log{s, row, s.lastID}, &s.stripes[row%stripes]
+	stripe.mu.Lock()
+	s.records[row] = record{id: log.id, base: Position(rand.Uint64()), head: firstIndex}
+	stripe.mu.Unlock()
+	l := log.lock() // nobody else has the log yet
+	defer l.unlock()
+	l.agreed = false
+	l.noteUse()
+	s.awaitUnused(l)
+	return log
 }
 
 // Interrupt notes that this node may lack a message of a group, or of any group if the name is empty.
 func (s *Set) Interrupt(group []byte) {
-	logs := []*Log{s.Of(group)}
-	if len(group) == 0 {
-		logs = s.all()
+	if len(group) > 0 {
+		s.Of(group).Interrupt()
+		return
 	}
-	for _, l := range logs {
-		if l != nil {
-			l.Interrupt()
-		}
+	for row := range s.Groups.High() {
+		s.At(row + 1).Interrupt()
 	}
-}
-
-func (s *Set) all() []*Log {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	return slices.Collect(maps.Values(s.logs))
 }
 
 // Names returns the groups that have a log.
-func (s *Set) Names() (names []string) {
-	for _, l := range s.all() {
-		names = append(names, l.name)
+func (s *Set) Names() []string {
+	names := make([]string, 0, s.Len())
+	for row := range s.Groups.High() {
+		s.mu.RLock()
+		if s.at(row + 1).Exists() {
+			names = append(names, s.Groups.Name(row+1))
+		}
+		s.mu.RUnlock()
 	}
 	return names
 }
 
-// Expire drops old messages, and has interrupted logs find their positions again. It returns the
-// groups whose logs may be unused; see Drop. Call it about once a second.
+// Expire drops old messages, and has interrupted logs find their positions again. It returns the groups whose logs may
+// be unused; see Drop. Call it about once a second. It does not visit idle logs.
 func (s *Set) Expire() (unused []string) {
-	ttl := s.TTL.Get().Milliseconds()
-	for _, l := range s.all() {
-		l.mu.Lock()
-		now := s.Clock()
-		for len(l.entries) > 0 && int64(now-l.entries[0].at) >= ttl {
-			l.dropOldest()
-		}
-		l.trim()
-		l.imported.expire(now)
-		lost := !l.agreed && !l.searching
-		if int64(now-l.used) >= ttl {
-			unused, l.used = append(unused, l.name), now
-		}
-		if l.mu.Unlock(); lost {
-			l.Search(nil, func() {})
+	ttl := uint32(s.TTL.Get().Milliseconds())
+	var logs []Log
+	for i := range s.stripes {
+		logs = s.activeLogs(i, logs[:0])
+		for _, log := range logs {
+			if lost := log.expire(ttl); lost {
+				log.Search(nil, func() {})
+			}
 		}
 	}
 	s.enforceBytesMax()
+	for next, ok := s.nextUnused(ttl); ok; next, ok = s.nextUnused(ttl) {
+		l := Log{s, next.row, next.id}.lock()
+		l.queued = false
+		switch {
+		case l.dropped:
+		case msclock.Since(s.Clock(), l.used) >= ttl:
+			unused = append(unused, l.name())
+		default:
+			s.awaitUnused(l)
+		}
+		l.unlock()
+	}
 	return unused
+}
+
+// expire drops old messages, and reports whether the log needs a search for its positions.
+func (log Log) expire(ttl uint32) (lost bool) {
+	l := log.lock()
+	defer l.unlock()
+	now := l.set.Clock()
+	for len(l.entries) > 0 && now-l.entries[0].at >= ttl {
+		l.dropOldest()
+	}
+	l.trim()
+	l.imported.expire(now)
+	return !l.agreed && !l.searching
+}
+
+// awaitUnused makes Expire report a log once it has not been used for the ttl. The caller holds the log's lock.
+func (s *Set) awaitUnused(l *activeLog) {
+	if l.queued || l.dropped {
+		return
+	}
+	l.queued = true
+	s.unusedMu.Lock()
+	defer s.unusedMu.Unlock()
+	s.unused = append(s.unused, unusedLog{l.row, l.id, l.used})
+}
+
+func (s *Set) nextUnused(ttl uint32) (next unusedLog, ok bool) {
+	s.unusedMu.Lock()
+	defer s.unusedMu.Unlock()
+	if len(s.unused) == 0 {
+		s.unused = nil // frees the memory of a storm
+		return next, false
+	}
+	next = s.unused[0]
+	if msclock.Since(s.Clock(), next.since) < ttl {
+		return next, false
+	}
+	s.unused = s.unused[1:]
+	return next, true
 }
 
 // Drop ends the log of a group. The group must have no members, and must not gain one meanwhile.
 func (s *Set) Drop(group string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if l := s.logs[group]; l != nil {
-		delete(s.logs, group)
-		s.count.Add(-1)
-		l.mu.Lock()
-		l.interrupt()
-		l.dropped = true
-		l.mu.Unlock()
+	log := s.at(s.Groups.Find([]byte(group)))
+	if !log.Exists() {
+		return
 	}
+	l := log.lock()
+	l.interrupt()
+	l.dropped = true
+	if !l.active {
+		l.stripe.spare = nil
+	}
+	delete(l.stripe.active, log.row)
+	last := *l.record
+	l.record = &last // for a search that is under way
+	s.records[log.row] = record{}
+	l.unlock()
+	s.count.Add(-1)
+	s.Groups.Release(log.row)
 }
 
 // Close releases all messages.
 func (s *Set) Close() {
-	for _, name := range s.Names() {
-		s.Drop(name)
+	var logs []Log
+	for i := range s.stripes {
+		logs = s.activeLogs(i, logs)
+	}
+	for _, log := range logs {
+		s.Drop(s.Groups.Name(log.row))
 	}
 }

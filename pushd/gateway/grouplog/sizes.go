@@ -18,7 +18,7 @@ type sizeClasses struct {
 func sizeClass(bytes int64) int { return bits.Len64(uint64(bytes)) }
 
 // move updates the class of a log whose size has changed from before. The caller holds the log's lock.
-func (s *sizeClasses) move(l *Log, before int64) {
+func (s *sizeClasses) move(l *activeLog, before int64) {
 	from, to := sizeClass(before), sizeClass(l.bytes)
 	if from == to {
 		return
@@ -35,13 +35,13 @@ func (s *sizeClasses) move(l *Log, before int64) {
 }
 
 // largest returns the logs of the highest class in turn, or nil if no log has messages.
-func (s *sizeClasses) largest() *Log {
+func (s *sizeClasses) largest() *activeLog {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for class := len(s.classes) - 1; class > 0; class-- {
 		if first := s.classes[class].Front(); first != nil {
 			s.classes[class].MoveToBack(first)
-			return first.Value.(*Log)
+			return first.Value.(*activeLog)
 		}
 	}
 	return nil
@@ -54,10 +54,12 @@ func (s *Set) enforceBytesMax() {
 		if l == nil {
 			return
 		}
-		l.mu.Lock()
-		if len(l.entries) > 0 {
-			l.evictOldest()
+		l.lock()
+		if len(l.entries) == 0 { // since largest has returned it, so it may no longer stand for its log
+			l.stripe.mu.Unlock()
+			continue
 		}
-		l.mu.Unlock()
+		l.evictOldest()
+		l.unlock()
 	}
 }

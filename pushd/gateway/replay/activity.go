@@ -5,6 +5,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keyed"
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/pushd/gateway/grouptable"
 )
 
 // buckets is the size of the hash table that stands in for a group without a watch, and that an upgrade hands over.
@@ -54,9 +55,9 @@ type bucket struct {
 }
 
 // NewActivity returns an empty record. In a fleet, a node gets a group's messages until ttl after its last member left.
-func NewActivity(loops int, clock func() uint32, ttl *knob.Duration, inFleet bool) *Activity {
+func NewActivity(groups *grouptable.Table, loops int, clock func() uint32, ttl *knob.Duration, inFleet bool) *Activity {
 	return &Activity{clock: clock, ttl: ttl, inFleet: inFleet, secret: keyed.New(), queued: make([][buckets]atomic.Int32, loops),
-		watches: watches{byGroup: map[string]*watch{}}}
+		watches: watches{groups: groups, byRow: grouptable.Column[watch](groups, 1), adopted: map[grouptable.Row][]adoptedWatch{}}}
 }
 
 // Key identifies the bucket of a group, or of broadcasts if the name is empty. It is never 0.
@@ -99,7 +100,7 @@ func (a *Activity) record(group []byte, key uint32, number uint64) {
 	a.buckets[key%buckets].note(now, number)
 	a.watches.mu.RLock()
 	defer a.watches.mu.RUnlock()
-	if w := a.watches.byGroup[string(group)]; w != nil {
+	if w, _ := a.watches.find(group); w != nil {
 		w.note(now, number)
 	}
 }

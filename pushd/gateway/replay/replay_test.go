@@ -11,6 +11,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/pushd/gateway/grouptable"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
@@ -30,14 +31,19 @@ func newBuffer(t tester, epoch string, limit int64) Buffer {
 	if err != nil {
 		t.Fatal(err)
 	}
+	groups, err := grouptable.New()
+	if err != nil {
+		t.Fatal(err)
+	}
 	knobs := knob.NewRegistry()
 	clock := func() uint32 { return 1 }
 	ttl := knobs.Duration(knob.Spec{Name: "replay.ttl", Risk: knob.Low, Help: "A limit."}, time.Minute, 0, time.Hour)
-	pool := NewPool(Config{Messages: messages, Clock: clock, Epoch: epoch, Activity: NewActivity(1, clock, ttl, true),
+	pool := NewPool(Config{Messages: messages, Clock: clock, Epoch: epoch, Activity: NewActivity(groups, 1, clock, ttl, true),
 		MessagesMax: knobs.Int(knob.Spec{Name: "replay.messages_max", Unit: "messages", Risk: knob.Low, Help: "A limit."}, limit, 0, 100)})
 	shard := pool.NewShard(memory, 1)
 	b := shard.Buffer(shard.Create(1))
 	t.Cleanup(func() {
+		defer groups.Close()
 		defer memory.Close()
 		defer messages.Close()
 		b.Delete()

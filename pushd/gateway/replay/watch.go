@@ -6,32 +6,59 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/msclock"
+	"github.com/pushfleet/pushfleet/pushd/gateway/grouptable"
 )
 
 // A node gets all messages of a group from its first member's join until replay.ttl after its last member has left.
 // For that time it keeps a watch, which is the exact record of the group's activity. A stopping node passes its
 // watches on with its replay buffers.
 
-// watchesMax limits the watches of a node. Further groups have only their bucket.
-const watchesMax = 1 << 20
+// watchesMax limits the watches of a node, and leaves the other rows of the table to members and logs. Further groups
+// have only their bucket.
+const watchesMax = grouptable.RowsMax / 2
 
 type watches struct {
+	groups *grouptable.Table
+
 	mu      sync.RWMutex
-	byGroup map[string]*watch
+	byRow   []watch
+	count   int
+	adopted map[grouptable.Row][]adoptedWatch
 	empty   []emptyWatch // at most one entry for each group, about in the order of their expiry
 }
 
 type emptyWatch struct {
-	group string
+	row   grouptable.Row
 	since uint32
 }
 
+// watch is a column of the group table. It has 32 bytes.
 type watch struct {
 	stamp
-	began     uint32
+	began     uint32 // 0 if the group has no watch
 	emptiedAt uint32 // 0 while the group has members
 	queued    bool   // it is in watches.empty
-	adopted   []adoptedWatch
+}
+
+// find returns nil if a group has no watch. The caller holds the lock.
+func (ws *watches) find(group []byte) (*watch, grouptable.Row) {
+	row := ws.groups.Find(group)
+	if ws.byRow[row].began == 0 {
+		return nil, 0
+	}
+	return &ws.byRow[row], row
+}
+
+func (ws *watches) begin(row grouptable.Row, now uint32) {
+	ws.byRow[row] = watch{began: now, queued: ws.byRow[row].queued}
+	delete(ws.adopted, row)
+}
+
+func (ws *watches) remove(row grouptable.Row) {
+	ws.byRow[row] = watch{}
+	delete(ws.adopted, row)
+	ws.count--
+	ws.groups.Release(row)
 }
 
 // adoptedWatch is the watch of a stopped node, which this node's watch continues.
@@ -47,13 +74,15 @@ type Watch struct {
 	Quiet time.Duration // since the group's last message; negative if there was none
 }
 
+func (a *Activity) hasEnded(w *watch) bool { return w.emptiedAt != 0 && !a.withinTTL(w.emptiedAt) }
+
 // watchOf returns nil if the watch has ended. The caller holds the lock.
-func (a *Activity) watchOf(group string) *watch {
-	w := a.watches.byGroup[group]
-	if w == nil || w.emptiedAt != 0 && !a.withinTTL(w.emptiedAt) {
-		return nil
+func (a *Activity) watchOf(group string) (*watch, grouptable.Row) {
+	w, row := a.watches.find([]byte(group))
+	if w == nil || a.hasEnded(w) {
+		return nil, 0
 	}
-	return w
+	return w, row
 }
 
 // Joined records that a group has got its first member.
@@ -62,24 +91,30 @@ func (a *Activity) Joined(group string) {
 	ws := &a.watches
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	if w := a.watchOf(group); w != nil {
+	switch w, row := ws.find([]byte(group)); {
+	case w != nil && a.hasEnded(w):
+		ws.begin(row, a.now())
+	case w != nil:
 		w.emptiedAt = 0
-	} else if ended := ws.byGroup[group]; ended != nil || len(ws.byGroup) < watchesMax {
-		ws.byGroup[group] = &watch{began: a.now(), queued: ended != nil && ended.queued}
+	case ws.count < watchesMax:
+		if row = ws.groups.Hold([]byte(group)); row != 0 {
+			ws.count++
+			ws.begin(row, a.now())
+		}
 	}
 }
 
 func (ws *watches) noteEmptied(group string, now uint32) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
-	w := ws.byGroup[group]
+	w, row := ws.find([]byte(group))
 	if w == nil {
 		return
 	}
 	w.emptiedAt = now
 	if !w.queued {
 		w.queued = true
-		ws.empty = append(ws.empty, emptyWatch{group, now})
+		ws.empty = append(ws.empty, emptyWatch{row, now})
 	}
 }
 
@@ -98,18 +133,22 @@ func (a *Activity) expireSome() (more bool) {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	for range expiriesPerLock {
-		if len(ws.empty) == 0 || a.withinTTL(ws.empty[0].since) {
+		if len(ws.empty) == 0 {
+			ws.empty = nil // frees the memory of a storm
 			return false
 		}
-		group := ws.empty[0].group
+		if a.withinTTL(ws.empty[0].since) {
+			return false
+		}
+		row := ws.empty[0].row
 		ws.empty = ws.empty[1:]
-		switch w := a.watchOf(group); {
-		case w == nil:
-			delete(ws.byGroup, group)
+		switch w := &ws.byRow[row]; {
+		case a.hasEnded(w):
+			ws.remove(row)
 		case w.emptiedAt == 0:
 			w.queued = false
 		default:
-			ws.empty = append(ws.empty, emptyWatch{group, w.emptiedAt})
+			ws.empty = append(ws.empty, emptyWatch{row, w.emptiedAt})
 		}
 	}
 	return true
@@ -120,10 +159,10 @@ func (ws *watches) endEmpty() {
 	ws.mu.Lock()
 	defer ws.mu.Unlock()
 	for _, e := range ws.empty {
-		w := ws.byGroup[e.group]
+		w := &ws.byRow[e.row]
 		w.queued = false
 		if w.emptiedAt != 0 {
-			delete(ws.byGroup, e.group)
+			ws.remove(e.row)
 		}
 	}
 	ws.empty = nil
@@ -135,7 +174,7 @@ func (a *Activity) lastOf(group string, left uint32) (at uint32, number uint64) 
 	b := a.bucket(group)
 	a.watches.mu.RLock()
 	defer a.watches.mu.RUnlock()
-	w := a.watchOf(group)
+	w, _ := a.watchOf(group)
 	if w == nil || !isAfter(left, w.began) {
 		return b.sentAt.Load(), b.number.Load()
 	}
@@ -150,32 +189,32 @@ func (a *Activity) sentAtOf(group string, w *watch) uint32 {
 func (a *Activity) lastAdopted(group, epoch string, left uint32) (at uint32) {
 	a.watches.mu.RLock()
 	defer a.watches.mu.RUnlock()
-	w := a.watchOf(group)
-	if w == nil {
+	w, row := a.watchOf(group)
+	adopted := a.watches.adopted[row]
+	i := slices.IndexFunc(adopted, func(old adoptedWatch) bool { return old.epoch == epoch })
+	if i < 0 || !isAfter(left, adopted[i].began) {
 		return a.now()
 	}
-	i := slices.IndexFunc(w.adopted, func(old adoptedWatch) bool { return old.epoch == epoch })
-	if i < 0 || !isAfter(left, w.adopted[i].began) {
-		return a.now()
-	}
-	return latest(w.adopted[i].sentAt, w.sentAt.Load())
+	return latest(adopted[i].sentAt, w.sentAt.Load())
 }
 
 // IsWatched reports whether a group has a watch.
 func (a *Activity) IsWatched(group string) bool {
 	a.watches.mu.RLock()
 	defer a.watches.mu.RUnlock()
-	return a.watchOf(group) != nil
+	w, _ := a.watchOf(group)
+	return w != nil
 }
 
 // Watched returns up to limit groups that have a watch, sorted.
 func (a *Activity) Watched(limit int) (groups []string) {
-	a.watches.mu.RLock()
-	defer a.watches.mu.RUnlock()
-	for group := range a.watches.byGroup {
-		if len(groups) < limit && a.watchOf(group) != nil {
-			groups = append(groups, group)
+	ws := &a.watches
+	for row := range ws.groups.High() {
+		ws.mu.RLock()
+		if w := &ws.byRow[row+1]; len(groups) < limit && w.began != 0 && !a.hasEnded(w) {
+			groups = append(groups, ws.groups.Name(row+1))
 		}
+		ws.mu.RUnlock()
 	}
 	slices.Sort(groups)
 	return groups
@@ -185,12 +224,12 @@ func (a *Activity) Watched(limit int) (groups []string) {
 func (a *Activity) Watches(group, epoch string) (all []Watch) {
 	a.watches.mu.RLock()
 	defer a.watches.mu.RUnlock()
-	w := a.watchOf(group)
+	w, row := a.watchOf(group)
 	if w == nil {
 		return nil
 	}
 	own := adoptedWatch{epoch, w.began, a.sentAtOf(group, w)}
-	for _, one := range append(slices.Clip(w.adopted), own) {
+	for _, one := range append(slices.Clip(a.watches.adopted[row]), own) {
 		described := Watch{Epoch: one.epoch, Age: a.ageOf(one.began), Quiet: -1}
 		if at := latest(one.sentAt, w.sentAt.Load()); at != 0 {
 			described.Quiet = a.ageOf(at)
@@ -216,19 +255,20 @@ func (a *Activity) timeOf(age time.Duration) uint32 {
 func (a *Activity) Adopt(group string, all []Watch) {
 	a.watches.mu.Lock()
 	defer a.watches.mu.Unlock()
-	w := a.watchOf(group)
+	w, row := a.watchOf(group)
 	if w == nil {
 		return
 	}
+	list := a.watches.adopted[row]
 	for _, one := range all {
 		adopted := adoptedWatch{epoch: one.Epoch, began: a.timeOf(one.Age)}
 		if one.Quiet >= 0 {
 			adopted.sentAt = a.timeOf(one.Quiet)
 		}
-		w.adopted = slices.DeleteFunc(w.adopted, func(old adoptedWatch) bool { return old.epoch == one.Epoch })
-		w.adopted = append(w.adopted, adopted)
+		list = slices.DeleteFunc(list, func(old adoptedWatch) bool { return old.epoch == one.Epoch })
+		list = append(list, adopted)
 	}
-	w.adopted = w.adopted[max(0, len(w.adopted)-aliasesMax):]
+	a.watches.adopted[row] = list[max(0, len(list)-aliasesMax):]
 }
 
 func (a *Activity) withinTTL(at uint32) bool {

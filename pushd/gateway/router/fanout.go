@@ -15,13 +15,13 @@ type Route struct {
 }
 
 // SendLogged is Send for a published message, which it adds to the group's log if there is one; see
-// grouplog.Set.Append.
+// grouplog.Log.Append.
 func (g *Groups) SendLogged(name []byte, msg slab.Ref, mark uint64) (slab.Ref, Route) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
 	g.Wanted.Published(name)
 	route := g.send(name)
-	msg, route.Tag = g.Logs.Append(name, msg, mark)
+	msg, route.Tag = g.Logs.Of(name).Append(msg, mark, route.On.Has)
 	return msg, route
 }
 
@@ -60,12 +60,11 @@ func (g *Groups) send(name []byte) Route {
 
 func (g *Groups) enqueue(name []byte) Route {
 	route := Route{Everyone: len(name) == 0, Place: g.Activity.Key(name)}
-	if e := g.byName[string(name)]; e != nil {
-		route.Group, route.On = e.id, e.on
-	}
+	e := g.find(name)
+	route.Group, route.On = e.index, g.loopsOf(e)
 	for loop := range g.loops {
 		if route.Everyone || route.On.Has(loop) {
-			route.On.set(loop, true)
+			route.On.add(loop)
 			g.Activity.Enqueued(loop, route.Place)
 		}
 	}

@@ -2,14 +2,15 @@ package router
 
 import (
 	"errors"
-	"iter"
 	"sync"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
+	"github.com/pushfleet/pushfleet/pushd/gateway/grouptable"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/meter/service"
 )
 
@@ -26,20 +27,13 @@ type LoopSet [(push.LoopMax + 1) / 64]uint64
 // Has tells whether a loop is in the set.
 func (s *LoopSet) Has(loop int) bool { return s[loop>>6]&(1<<(loop&63)) != 0 }
 
-func (s *LoopSet) set(loop int, in bool) {
-	if in {
-		s[loop>>6] |= 1 << (loop & 63)
-	} else {
-		s[loop>>6] &^= 1 << (loop & 63)
-	}
-}
+func (s *LoopSet) add(loop int) { s[loop>>6] |= 1 << (loop & 63) }
 
-// Groups names the groups with members on this node and counts the members by
-// loop, so that a publish goes only to loops that have some. Who they are, each
-// loop knows itself (Members). Safe for concurrent use.
+// Groups counts the members of each group by loop, so that a message goes only to the loops that have some. Each loop
+// keeps its own members (Members). Groups is safe for concurrent use.
 //
-// A group's index is not used again before all others were, so that a delivery
-// under way when the last member leaves cannot reach another group.
+// The index of a group is not used again before all others were, so that a delivery which is under way when the last
+// member leaves cannot reach another group.
 type Groups struct {
 	Logs     *grouplog.Set
 	Activity *replay.Activity
@@ -47,66 +41,158 @@ type Groups struct {
 
 	loops int
 	max   *knob.Int
+	table *grouptable.Table
+	began time.Time
 	known func(group bool, name []byte, known bool) // see Config
 	turn  func(group bool, name []byte, there bool)
 
-	mu     sync.RWMutex
-	byName map[string]*group
-	byID   map[uint32]*group
-	last   uint32
+	mu        sync.RWMutex
+	byRow     []group
+	count     int64 // of the groups with members
+	indexes   indexes
+	tallies   []tally
+	tallyFree slab.FreeList
 }
 
+// group is a column of the group table. It has 24 bytes, which are zero while the group has no members.
 type group struct {
-	name      string
-	id        uint32
-	created   time.Time
-	inherited bool // from the previous process, so it is older than created says
-	members   int64
-	on        LoopSet
-	counts    []int32 // by loop
+	created   time.Duration // since Groups.began
+	index     uint32
+	members   uint32
+	tallies   uint32 // the first one
+	inherited bool   // from the previous process, so it is older than created says
 }
 
-func (g *Groups) init(loops int, max *knob.Int) {
-	g.loops, g.max = loops, max
-	g.byName, g.byID = map[string]*group{}, map[uint32]*group{}
+// tally is the number of a group's members on one loop. It has 12 bytes.
+type tally struct {
+	next    uint32 // of the same group, or the next free one
+	members uint32
+	loop    uint8
 }
 
-// GroupJoin counts one more member of a group on a loop and returns the
-// group's index, never 0. Errors are ErrGroupName and ErrGroups.
+// talliesPerRow reserves address space. A node can have about twice as many connections as rows.
+const talliesPerRow = 8
+
+func (g *Groups) init(table *grouptable.Table, loops int, max *knob.Int) {
+	g.table, g.loops, g.max, g.began = table, loops, max, time.Now()
+	g.byRow = grouptable.Column[group](table, 1)
+	g.tallies = grouptable.Column[tally](table, talliesPerRow)
+	g.indexes = indexes{rows: grouptable.Column[grouptable.Row](table, 2), mask: 15, groups: g.byRow}
+}
+
+// find returns the record of a group, which has the index 0 if the group has no members. The caller holds the lock.
+func (g *Groups) find(name []byte) *group { return &g.byRow[g.table.Find(name)] }
+
+// tallyOf returns the link to a group's tally for a loop. The link is 0 if the loop has no members.
+func (g *Groups) tallyOf(e *group, loop int) *uint32 {
+	link := &e.tallies
+	for *link != 0 && int(g.tallies[*link].loop) != loop {
+		link = &g.tallies[*link].next
+	}
+	return link
+}
+
+func (g *Groups) loopsOf(e *group) (on LoopSet) {
+	for i := e.tallies; i != 0; i = g.tallies[i].next {
+		on.add(int(g.tallies[i].loop))
+	}
+	return on
+}
+
+// GroupJoin counts one more member of a group on a loop, and returns the group's index, which is never 0. Errors are
+// ErrGroupName and ErrGroups.
 func (g *Groups) GroupJoin(name string, loop int) (idx uint32, err error) {
 	if name == "" || len(name) > push.GroupIDMax {
 		return 0, ErrGroupName
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	e := g.byName[name]
-	if e == nil {
-		if int64(len(g.byName)) >= g.max.Get() {
-			return 0, ErrGroups
-		}
-		e = &group{name: name, id: g.nextID(), created: time.Now(), counts: make([]int32, g.loops)}
-		g.byName[name], g.byID[e.id] = e, e
-		g.Activity.Joined(name)
-		if g.known != nil {
-			g.known(true, []byte(name), true)
-		}
-		if g.turn != nil {
-			g.turn(true, []byte(name), true)
-		}
+	if int(g.tallyFree.Live()) >= len(g.tallies)-1 {
+		return 0, ErrGroups
 	}
+	row := g.table.Find([]byte(name))
+	if g.byRow[row].index == 0 {
+		row = g.create(name)
+	}
+	if row == 0 {
+		return 0, ErrGroups
+	}
+	e := &g.byRow[row]
+	link := g.tallyOf(e, loop)
+	if *link == 0 {
+		*link = g.tallyFree.Take(len(g.tallies), func(i uint32) *uint32 { return &g.tallies[i].next })
+		g.tallies[*link] = tally{loop: uint8(loop)}
+		g.Logs.At(row).Joined(loop)
+	}
+	g.tallies[*link].members++
 	e.members++
-	if e.counts[loop]++; e.counts[loop] == 1 {
-		g.Logs.Joined(name, loop)
+	return e.index, nil
+}
+
+// create returns 0 if the node has too many groups.
+func (g *Groups) create(name string) grouptable.Row {
+	if g.count >= g.max.Get() {
+		return 0
 	}
-	e.on.set(loop, true)
-	return e.id, nil
+	row := g.table.Hold([]byte(name))
+	if row == 0 {
+		return 0
+	}
+	g.count++
+	g.byRow[row] = group{created: time.Since(g.began), index: g.indexes.add(row, g.count)}
+	g.Activity.Joined(name)
+	g.report(name, true)
+	return row
+}
+
+// report calls Config.Known and Config.Turn.
+func (g *Groups) report(group string, hasMembers bool) {
+	name := []byte(group)
+	if g.known != nil {
+		g.known(true, name, hasMembers)
+	}
+	if g.turn != nil {
+		g.turn(true, name, hasMembers)
+	}
+}
+
+// GroupLeave undoes GroupJoin.
+func (g *Groups) GroupLeave(idx uint32, loop int) {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	row := g.indexes.row(idx)
+	e := &g.byRow[row]
+	link := g.tallyOf(e, loop)
+	if *link == 0 {
+		return
+	}
+	i, t := *link, &g.tallies[*link]
+	t.members--
+	if t.members == 0 {
+		*link = t.next
+		g.tallyFree.Give(i, &t.next)
+	}
+	e.members--
+	if e.members > 0 {
+		return
+	}
+	name := g.table.Name(row)
+	g.indexes.remove(idx)
+	*e = group{}
+	g.count--
+	g.Logs.At(row).Left()
+	g.report(name, false)
+	g.Activity.Emptied(name)
+	g.table.Release(row)
 }
 
 // GroupInherited notes that a group had members in the previous process.
 func (g *Groups) GroupInherited(idx uint32) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	g.byID[idx].inherited = true
+	if row := g.indexes.row(idx); row != 0 {
+		g.byRow[row].inherited = true
+	}
 }
 
 // GroupIsNewer reports whether all members of a group are known to have joined less than age ago.
@@ -116,338 +202,38 @@ func (g *Groups) GroupIsNewer(name string, age time.Duration) bool {
 	if name == grouplog.Broadcasts { // its receivers can have any age
 		return false
 	}
-	e := g.byName[name]
-	return e == nil || !e.inherited && time.Since(e.created) < age
+	e := g.find([]byte(name))
+	return e.index == 0 || !e.inherited && time.Since(g.began)-e.created < age
 }
 
 // InReserve reports whether joining a group would create it in the last quarter of groups.max.
 func (g *Groups) InReserve(name string) bool {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
-	return g.byName[name] == nil && int64(len(g.byName)) >= g.max.Get()-g.max.Get()/4
+	return g.find([]byte(name)).index == 0 && g.count >= g.max.Get()-g.max.Get()/4
 }
 
-func (g *Groups) nextID() uint32 {
-	for {
-		g.last++
-		if g.last != 0 && g.byID[g.last] == nil {
-			return g.last
-		}
-	}
-}
-
-// GroupLeave takes one member off. The last one takes the group with it.
-func (g *Groups) GroupLeave(idx uint32, loop int) {
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	e := g.byID[idx]
-	if e == nil || e.counts[loop] == 0 {
-		return
-	}
-	e.members--
-	e.counts[loop]--
-	e.on.set(loop, e.counts[loop] > 0)
-	if e.members == 0 {
-		delete(g.byName, e.name)
-		delete(g.byID, idx)
-		g.Logs.Left(e.name)
-		if g.turn != nil {
-			g.turn(true, []byte(e.name), false)
-		}
-		if g.known != nil {
-			g.known(true, []byte(e.name), false)
-		}
-		g.Activity.Emptied(e.name)
-	}
-}
-
-// GroupLookup finds a group by name: its index and the loops that have members;
-// 0 if there are none on this node.
+// GroupLookup returns the index of a group and the loops that have members, or 0 if it has none on this node.
 func (g *Groups) GroupLookup(name []byte) (idx uint32, on LoopSet) {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
-	e := g.byName[string(name)]
-	if e == nil {
-		return 0, on
-	}
-	return e.id, e.on
+	e := g.find(name)
+	return e.index, g.loopsOf(e)
 }
 
-// GroupName returns the name of an index; "" if the group has no members.
+// GroupName returns the name of an index, or "" if the group has no members.
 func (g *Groups) GroupName(idx uint32) string {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
-	if e := g.byID[idx]; e != nil {
-		return e.name
+	if row := g.indexes.row(idx); row != 0 {
+		return g.table.Name(row)
 	}
 	return ""
 }
 
-// Len returns the number of groups.
+// Len returns the number of groups with members.
 func (g *Groups) Len() int64 {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
-	return int64(len(g.byName))
-}
-
-// GLink is the head of a connection's list of its groups; 0 is none.
-type GLink uint32
-
-// member is one connection in one group, 16 bytes.
-type member struct {
-	slot  uint32 // of the connection, with the Origin above it; left when it is no member any more
-	group uint32
-	conn  GLink  // the connection's next group
-	next  uint32 // the group's next member, or the next free record
-}
-
-// left marks a record that is out of its connection's list and waits to be
-// taken out of its group's.
-const left = 1 << 31
-
-// Origin is the set of reasons for which a connection is in a group. The values are part of
-// the handover format.
-type Origin uint8
-
-// The reasons.
-const (
-	ByToken   Origin = 1 << iota // the groups claim of a token names the group
-	ByClient                     // the client has joined it
-	ByBackEnd                    // a back end has added a user, or the user follows the group
-	ByPass                       // a subscription token, or the protocol, has allowed this join
-)
-
-// originShift puts an Origin into the bits that a slot leaves free.
-const originShift = 24
-
-func (r *member) connSlot() uint32 { return r.slot & push.SlotMax }
-
-// Origins yields the groups of a connection with their origins, the last joined first.
-func (m *Members) Origins(head GLink) iter.Seq2[uint32, Origin] {
-	return func(yield func(uint32, Origin) bool) {
-		for l := head; l != 0; l = m.rec(uint32(l)).conn {
-			if rec := m.rec(uint32(l)); !yield(rec.group, Origin(rec.slot>>originShift)) {
-				return
-			}
-		}
-	}
-}
-
-// Origin returns why a connection is in a group; 0 if it is not.
-func (m *Members) Origin(group uint32, head GLink) Origin {
-	for g, origin := range m.Origins(head) {
-		if g == group {
-			return origin
-		}
-	}
-	return 0
-}
-
-// SetOrigin records why a connection is in a group.
-func (m *Members) SetOrigin(group uint32, head GLink, o Origin) {
-	for ; head != 0; head = m.rec(uint32(head)).conn {
-		if rec := m.rec(uint32(head)); rec.group == group {
-			rec.slot = rec.connSlot() | uint32(o&(ByToken|ByClient|ByBackEnd|ByPass))<<originShift
-			return
-		}
-	}
-}
-
-// roll is the list of a group's members on one loop.
-type roll struct {
-	first uint32
-	live  uint32
-	dead  uint32 // records marked left
-	walks uint32 // walks under way; none of the records they may stand on is freed
-}
-
-// chunkBits sizes the pieces in which records are made: a growing slice would
-// have to be copied, on the loop.
-const chunkBits = 12
-
-// Members knows which of a loop's connections are in which groups. It is owned
-// by the loop. A member costs 16 bytes.
-type Members struct {
-	max    *knob.Int
-	chunks [][]member
-	free   uint32
-	high   uint32
-	live   int64
-	rolls  map[uint32]roll
-}
-
-// NewMembers makes an empty one.
-func NewMembers(k Knobs) *Members {
-	return &Members{max: k.ConnGroupsMax, rolls: map[uint32]roll{}}
-}
-
-// Len returns the number of members of all groups.
-func (m *Members) Len() int64 { return m.live }
-
-// Size returns the number of members of one group.
-func (m *Members) Size(group uint32) uint32 { return m.rolls[group].live }
-
-// Bytes returns the memory of the records.
-func (m *Members) Bytes() int64 { return int64(len(m.chunks)) << chunkBits * 16 }
-
-func (m *Members) rec(i uint32) *member { return &m.chunks[i>>chunkBits][i&(1<<chunkBits-1)] }
-
-// Add makes the connection in slot a member, whose list of groups begins with
-// head, and returns the list's new head. already is true if it was one. The
-// error is ErrConnGroups.
-func (m *Members) Add(group, slot uint32, head GLink) (newHead GLink, already bool, err error) {
-	n := int64(0)
-	for l := head; l != 0; l = m.rec(uint32(l)).conn {
-		if m.rec(uint32(l)).group == group {
-			return head, true, nil
-		}
-		n++
-	}
-	if n >= m.max.Get() {
-		return head, false, ErrConnGroups
-	}
-	i := m.take()
-	r := m.rolls[group]
-	*m.rec(i) = member{slot: slot, group: group, conn: head, next: r.first}
-	r.first = i // at the front: a walk under way does not meet it
-	r.live++
-	m.rolls[group] = r
-	m.live++
-	return GLink(i), false, nil
-}
-
-// Remove ends a membership and returns the new head of the connection's list;
-// was is false if there was none.
-func (m *Members) Remove(group, slot uint32, head GLink) (newHead GLink, was bool) {
-	for at := &head; *at != 0; at = &m.rec(uint32(*at)).conn {
-		i := uint32(*at)
-		if rec := m.rec(i); rec.group == group && rec.connSlot() == slot {
-			*at = rec.conn
-			m.leave(i)
-			return head, true
-		}
-	}
-	return head, false
-}
-
-// DropAll ends all memberships of a connection and calls f with each group.
-func (m *Members) DropAll(slot uint32, head GLink, f func(group uint32)) {
-	for head != 0 {
-		i := uint32(head)
-		rec := m.rec(i)
-		if rec.slot == left || rec.connSlot() != slot {
-			return
-		}
-		group := rec.group
-		head = rec.conn
-		m.leave(i)
-		f(group)
-	}
-}
-
-// Groups returns the groups of a connection, the last joined first.
-func (m *Members) Groups(head GLink) (groups []uint32) {
-	for ; head != 0; head = m.rec(uint32(head)).conn {
-		groups = append(groups, m.rec(uint32(head)).group)
-	}
-	return groups
-}
-
-// Walk calls fn with the slots of the next n members of a group. cursor is 0 at
-// first and then what the call before returned; done ends it. A walk sees each
-// connection that is a member from its first call to its last exactly once,
-// and none that joins meanwhile. fn may add and remove members. Every walk
-// must be walked to its end or ended by Stop.
-func (m *Members) Walk(group, cursor uint32, n int, fn func(slot uint32)) (next uint32, done bool) {
-	r := m.rolls[group]
-	if cursor == 0 {
-		if r.first == 0 {
-			return 0, true
-		}
-		cursor = r.first
-		r.walks++
-		m.rolls[group] = r
-	}
-	for ; n > 0 && cursor != 0; cursor = m.rec(cursor).next {
-		if rec := m.rec(cursor); rec.slot != left {
-			fn(rec.connSlot())
-			n--
-		}
-	}
-	if cursor == 0 {
-		m.Stop(group)
-		return 0, true
-	}
-	return cursor, false
-}
-
-// Peek calls fn for up to n of the members that a walk at the cursor has yet to visit.
-func (m *Members) Peek(group, cursor uint32, n int, fn func(slot uint32)) {
-	if cursor == 0 {
-		cursor = m.rolls[group].first
-	}
-	for ; n > 0 && cursor != 0; cursor = m.rec(cursor).next {
-		if rec := m.rec(cursor); rec.slot != left {
-			fn(rec.connSlot())
-			n--
-		}
-	}
-}
-
-// Stop ends a walk before its end.
-func (m *Members) Stop(group uint32) {
-	r := m.rolls[group]
-	if r.walks > 0 {
-		r.walks--
-		m.sweep(group, r)
-	}
-}
-
-func (m *Members) leave(i uint32) {
-	rec := m.rec(i)
-	group := rec.group
-	rec.slot, rec.conn = left, 0
-	m.live--
-	r := m.rolls[group]
-	r.live--
-	r.dead++
-	m.sweep(group, r)
-}
-
-// sweep frees the records of those who left, when they are more than those who
-// stay: so each leave pays for a bounded part of it.
-func (m *Members) sweep(group uint32, r roll) {
-	if r.walks > 0 || r.dead <= r.live {
-		m.rolls[group] = r
-		return
-	}
-	for at := &r.first; *at != 0; {
-		i := *at
-		rec := m.rec(i)
-		if rec.slot != left {
-			at = &rec.next
-			continue
-		}
-		*at = rec.next
-		rec.next = m.free
-		m.free = i
-	}
-	r.dead = 0
-	if r.live == 0 {
-		delete(m.rolls, group)
-		return
-	}
-	m.rolls[group] = r
-}
-
-func (m *Members) take() uint32 {
-	if i := m.free; i != 0 {
-		m.free = m.rec(i).next
-		return i
-	}
-	m.high++
-	if int(m.high>>chunkBits) >= len(m.chunks) {
-		m.chunks = append(m.chunks, make([]member, 1<<chunkBits))
-	}
-	return m.high
+	return g.count
 }

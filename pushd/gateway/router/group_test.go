@@ -18,10 +18,7 @@ func TestGroupsCountByLoop(t *testing.T) {
 	f := func(name string, members int64, loops ...int) {
 		t.Helper()
 		idx, on := b.GroupLookup([]byte(name))
-		n := int64(0)
-		if g := b.byName[name]; g != nil {
-			n = g.members
-		}
+		n := b.GroupSize(name)
 		if idx != 0 != (members > 0) || n != members || b.GroupName(idx) != name && idx != 0 {
 			t.Errorf("%s: index %d, %d members; want %d", name, idx, n, members)
 		}

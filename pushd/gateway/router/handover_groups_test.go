@@ -16,7 +16,7 @@ import (
 // publishToGroup adds a message to a group's log, and makes it the last value.
 func (b *bench) publishToGroup(group string, n int) {
 	b.Logs.Open(group).Search(nil, func() {})
-	msg, _ := b.Logs.Append([]byte(group), b.message(fmt.Sprint(n), 0), uint64(n))
+	msg, _ := b.Logs.Of([]byte(group)).Append(b.message(fmt.Sprint(n), 0), uint64(n), func(int) bool { return false })
 	b.msgs.Release(msg)
 	b.Retained.Set(retained.Value{Group: group, Tail: fmt.Append(nil, n), Expires: time.UnixMilli(1 << 42)})
 }

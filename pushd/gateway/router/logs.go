@@ -4,23 +4,25 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
 )
 
-// LogOf returns the log of a group by the group's index, or nil. The index 0 stands for broadcasts.
-func (g *Groups) LogOf(idx uint32) *grouplog.Log {
-	name := g.GroupName(idx)
-	if name == "" && idx != 0 { // the group has lost its members
-		return nil
+// LogOf returns the log of a group by the group's index, unless the group has lost its members. The index 0 stands for
+// broadcasts.
+func (g *Groups) LogOf(idx uint32) grouplog.Log {
+	if idx == 0 {
+		return g.Logs.Of([]byte(grouplog.Broadcasts))
 	}
-	return g.Logs.Of([]byte(name))
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	return g.Logs.At(g.indexes.row(idx))
 }
 
-// HoldLog opens the log of a group as if a member had come and gone. It returns nil if there are too many.
-func (g *Groups) HoldLog(group string) *grouplog.Log {
+// HoldLog opens the log of a group as if a member had come and gone. It returns no log if there are too many.
+func (g *Groups) HoldLog(group string) grouplog.Log {
 	if group == grouplog.Broadcasts {
 		return g.Logs.Open(group)
 	}
 	idx, err := g.GroupJoin(group, 0)
 	if err != nil {
-		return nil
+		return grouplog.Log{}
 	}
 	defer g.GroupLeave(idx, 0)
 	return g.Logs.Open(group)
@@ -30,7 +32,7 @@ func (g *Groups) HoldLog(group string) *grouplog.Log {
 func (g *Groups) dropLog(group string) bool {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
-	empty := group != grouplog.Broadcasts && g.byName[group] == nil
+	empty := group != grouplog.Broadcasts && g.find([]byte(group)).index == 0
 	if empty {
 		g.Logs.Drop(group)
 	}

@@ -87,7 +87,7 @@ func (r *Router) Hold(q *replay.Request) error {
 func (g *Groups) HoldGroup(name string) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	if name == "" || g.byName[name] != nil {
+	if name == "" || g.find([]byte(name)).index != 0 {
 		return
 	}
 	g.Activity.Joined(name)

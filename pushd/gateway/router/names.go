@@ -20,14 +20,10 @@ func (r *Router) eachUser(f func(s *shard, u uint32, name []byte)) {
 	}
 }
 
-// GroupNames returns the groups that have members.
+// GroupNames returns the groups that have members. No group that has members throughout the call is missing.
 func (g *Groups) GroupNames() []string {
-	g.mu.RLock()
-	defer g.mu.RUnlock()
-	names := make([]string, 0, len(g.byName))
-	for name := range g.byName {
-		names = append(names, name)
-	}
+	names := make([]string, 0, g.Len())
+	g.GroupSizes(func(name string, _ int64) { names = append(names, name) })
 	return names
 }
 
@@ -35,22 +31,23 @@ func (g *Groups) GroupNames() []string {
 func (g *Groups) GroupSize(name string) int64 {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
-	if e := g.byName[name]; e != nil {
-		return e.members
-	}
-	return 0
+	return int64(g.find([]byte(name)).members)
 }
 
 // GroupSizes calls f with each group and its number of connections. It holds no lock during
 // these calls, so groups that come or go meanwhile may be missed.
 func (g *Groups) GroupSizes(f func(name string, members int64)) {
-	g.mu.RLock()
-	defer g.mu.RUnlock()
-	for name, e := range g.byName {
-		members := e.members
-		g.mu.RUnlock()
-		f(name, members)
+	for row := range g.table.High() {
+		name := ""
 		g.mu.RLock()
+		members := g.byRow[row+1].members
+		if members > 0 {
+			name = g.table.Name(row + 1)
+		}
+		g.mu.RUnlock()
+		if members > 0 {
+			f(name, int64(members))
+		}
 	}
 }
 

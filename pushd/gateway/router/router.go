@@ -1,5 +1,5 @@
 // Package router maps users and groups to their connections, and users to their replay buffers.
-// The state of users is outside the Go heap and has no pointers.
+// The state of users and groups is outside the Go heap and has no pointers.
 //
 // A connection keeps one Link, the head of the list of its users; only the
 // loop that owns the connection changes that list, everybody may read it.
@@ -15,6 +15,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
+	"github.com/pushfleet/pushfleet/pushd/gateway/grouptable"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/retained"
 	"github.com/pushfleet/pushfleet/pushd/gateway/roster"
@@ -107,20 +108,23 @@ func New(c Config) (*Router, error) {
 		c.UsersMax = 4 << 20
 	}
 	r := &Router{epoch: c.Epoch, knobs: c.Knobs, clock: c.Clock, known: c.Known, share: c.Share, turn: c.Turn, seed: maphash.MakeSeed()}
-	r.Groups.init(max(1, c.Loops), c.Knobs.GroupsMax)
+	groups, err := grouptable.New()
+	if err != nil {
+		return nil, err
+	}
+	r.Groups.init(groups, max(1, c.Loops), c.Knobs.GroupsMax)
 	r.Groups.known, r.Groups.turn = c.Known, c.Turn
-	r.Activity = replay.NewActivity(r.loops, c.Clock, c.Knobs.ReplayTTL, c.Epoch != "")
+	r.Activity = replay.NewActivity(groups, r.loops, c.Clock, c.Knobs.ReplayTTL, c.Epoch != "")
 	r.buffers = replay.NewPool(replay.Config{Messages: c.Messages, MessagesMax: c.Knobs.ReplayMessages, Activity: r.Activity, Clock: c.Clock, Epoch: c.Epoch})
-	r.Logs = grouplog.New(grouplog.Config{Loops: r.loops, Messages: c.Messages, Clock: c.Clock, Nanos: c.Nanos,
+	r.Logs = grouplog.New(grouplog.Config{Loops: r.loops, Groups: groups, Messages: c.Messages, Clock: c.Clock, Nanos: c.Nanos,
 		MessagesMax: c.Knobs.LogMessages, BytesMax: c.Knobs.LogBytes, GroupsMax: c.Knobs.GroupsMax, TTL: c.Knobs.ReplayTTL})
 	r.Presence.init(c.Presence, c.Knobs.PresenceMax)
 	r.Presence.turn = c.MemberTurn
 	r.Rosters, r.Retained = roster.New(), retained.New(c.Knobs.RetainBytes)
 	r.Orders = Orders{knobs: &r.knobs, apps: c.Apps, users: map[string][]order{}}
 	n := shardUsers(min(c.UsersMax, 64<<20))
-	var err error
 	if r.mem, err = slab.Map("router", shards*space(n)); err != nil {
-		return nil, err
+		return nil, errors.Join(err, groups.Close())
 	}
 	for i := range r.shards {
 		r.shards[i].open(r, r.mem, uint32(i), n)
@@ -136,7 +140,7 @@ func (r *Router) Close() error {
 			more = s.buffers.Evict()
 		}
 	})
-	return r.mem.Close()
+	return errors.Join(r.table.Close(), r.mem.Close())
 }
 
 // Counts locks each shard in turn; the sums are of slightly different moments.
@@ -155,13 +159,13 @@ func (r *Router) Counts() Counts {
 	return c
 }
 
-// MemoryBytes returns the bytes of the router's mapping that exist in memory.
+// MemoryBytes returns the bytes of the users and groups that exist in memory.
 func (r *Router) MemoryBytes() int64 {
 	n, err := r.mem.Used()
 	if err != nil {
 		return 0
 	}
-	return n
+	return n + r.table.MemoryBytes()
 }
 
 // lookup uses the high bits of the hash for the shard and leaves the low ones

@@ -35,6 +35,9 @@ func (c *Changes) Stop() {
 	c.Take()
 }
 
+// Tracking reports whether Note has an effect.
+func (c *Changes) Tracking() bool { return c.on.Load() }
+
 // Note records that an item was added, changed or removed. Call it under the lock that guards the item.
 func (c *Changes) Note(name string) {
 	if !c.on.Load() {

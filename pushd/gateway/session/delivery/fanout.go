@@ -24,7 +24,7 @@ type fanOut struct {
 	stored   uint64         // its position in the store; 0 none
 	hole     bool           // see store.Message.AfterHole
 	index    grouplog.Index // in the group's log; 0 none
-	repeats  *grouplog.Log  // the log that has copied the message earlier, or nil
+	repeats  grouplog.Log   // the log that has copied the message earlier, if any
 	receipt  uint32
 	late     uint32 // the receipt of an item that arrived after its fan-out had started from the log
 	group    uint32
@@ -94,7 +94,7 @@ func (d *Delivery) startFanOut(it *reactor.Item) {
 // loop. It returns false for a message that was delivered in that way.
 func (d *Delivery) orderFanOut(f *fanOut, tag grouplog.Tag) bool {
 	log := d.node.Router.LogOf(f.group)
-	if log == nil {
+	if !log.Exists() {
 		return true
 	}
 	if tag == grouplog.Repeat {
@@ -243,7 +243,7 @@ func (d *Delivery) step(f *fanOut, slice int) (served int, done bool) {
 				return
 			}
 		}
-		if f.repeats != nil && f.repeats.HasResumed(d.conns.Handle(slot)) {
+		if f.repeats.Exists() && f.repeats.HasResumed(d.conns.Handle(slot)) {
 			became[push.DropNone]++
 			return
 		}

@@ -65,7 +65,7 @@ func (g *GroupLogs) restartImplicit(slot uint32, c *conn.Conn, r *groupReplay) {
 	frame := protocol.GroupPosition{Group: r.name}
 	isMember := r.reason == "replay"
 	covered := r.hadGap && !r.placed
-	if r.log != nil {
+	if r.log.Exists() {
 		joined := r.place.At
 		frame.GroupPos = g.skipMissing(slot, r)
 		covered = covered && r.place.At == joined

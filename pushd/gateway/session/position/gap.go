@@ -115,7 +115,7 @@ func (g *GroupLogs) restart(slot uint32, c *conn.Conn, r *groupReplay) {
 		g.conns.CountGap(slot, c, "group_log", 1)
 	}
 	gap := protocol.GroupGap{Reason: r.reason, Group: r.name}
-	if r.log != nil {
+	if r.log.Exists() {
 		gap.GroupPos = g.skipMissing(slot, r)
 	}
 	g.tracker.sendGap(slot, c, gap)
@@ -124,7 +124,7 @@ func (g *GroupLogs) restart(slot uint32, c *conn.Conn, r *groupReplay) {
 // lostEarly reports whether a gap in a group stands for messages that the log should still have had. Other gaps follow
 // an absence of more than replay.ttl, or only say that the node cannot tell.
 func (g *GroupLogs) lostEarly(r *groupReplay) bool {
-	if r.log == nil {
+	if !r.log.Exists() {
 		return r.reason == "replay" // a refused subscription counts by itself
 	}
 	return r.placed || r.log.Overflowed(conn.ReturnTime) || g.node.RouterKnobs.ReplayTTL.Get() < conn.ReturnTime

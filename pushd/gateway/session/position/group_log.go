@@ -28,7 +28,7 @@ type GroupLogs struct {
 	fanningOut func(group uint32) bool // see Tracker.Attach
 	afterGap   func(slot uint32, group string)
 	starting   map[push.Handle][]*groupReplay
-	polls      map[push.Handle][]*grouplog.Log // the logs for which an open poll has sent a position
+	polls      map[push.Handle][]grouplog.Log // the logs for which an open poll has sent a position
 
 	ordersBroadcasts func() bool   // see conn.Fleet
 	login            *wire.Request // from Tracker.Begin to Start.End, if the connection has conn.FlagAllPositions
@@ -50,10 +50,10 @@ func (g *GroupLogs) CatchingUp() bool { return len(g.starting) > 0 }
 // groupReplay is a subscription that has no position yet, or is behind its group's log.
 type groupReplay struct {
 	name     string
-	group    uint32        // index
-	log      *grouplog.Log // nil if the subscription was refused
-	reason   string        // for a gap
-	resumes  bool          // the client has sent a position, so live messages wait in the log
+	group    uint32       // index
+	log      grouplog.Log // none if the subscription was refused
+	reason   string       // for a gap
+	resumes  bool         // the client has sent a position, so live messages wait in the log
 	want     grouplog.Position
 	searches bool // the other gateways are being asked
 	placed   bool // place is the client's; until then it is where the connection joined
@@ -67,7 +67,7 @@ type groupReplay struct {
 // Subscribe starts a subscription to a group. The connection has tried to join the group; refusal says
 // why it is no member.
 func (g *GroupLogs) Subscribe(slot uint32, c *conn.Conn, s wire.Subscription, refusal string) {
-	if r := g.replayOf(slot, s.Group); r != nil && r.log != nil {
+	if r := g.replayOf(slot, s.Group); r != nil && r.log.Exists() {
 		r.owesPosition = r.implicit
 		r.implicit = false
 		return
@@ -95,12 +95,12 @@ func (g *GroupLogs) start(slot uint32, c *conn.Conn, r *groupReplay, position st
 	}
 	r.want, _ = grouplog.ParsePosition(position) // a damaged one is not found
 	r.resumes = position != ""
-	if r.log == nil && !r.resumes {
+	if !r.log.Exists() && !r.resumes {
 		return
 	}
 	g.starting[h] = append(g.starting[h], r)
 	g.conns.MarkDirty(slot)
-	if r.log == nil {
+	if !r.log.Exists() {
 		return
 	}
 	if r.resumes && c.Protocol().Polled {
@@ -200,14 +200,14 @@ func (g *GroupLogs) step(slot uint32, c *conn.Conn, r *groupReplay) (done bool) 
 	}
 	if action == cursor.Gap && r.implicit {
 		g.restartImplicit(slot, c, r)
-		return r.log == nil
+		return !r.log.Exists()
 	}
 	if action == cursor.Gap {
 		g.restart(slot, c, r)
-		if r.log != nil {
+		if r.log.Exists() {
 			g.afterGap(slot, r.name)
 		}
-		return r.log == nil
+		return !r.log.Exists()
 	}
 	caughtUp := action == cursor.None && r.place.At == r.log.Now(g.loop.Index).At
 	done = caughtUp && !g.fanningOut(r.group) && !g.node.Router.Activity.Queued(g.loop.Index, r.name)
@@ -251,7 +251,7 @@ func (g *GroupLogs) sendPosition(slot uint32, c *conn.Conn, r *groupReplay) (don
 // Filter decides on a message that a fan-out brings to a member: Deliver, None or Fetch.
 func (g *GroupLogs) Filter(slot uint32, m GroupMessage) cursor.Action {
 	h := g.conns.Handle(slot)
-	at := slices.IndexFunc(g.starting[h], func(r *groupReplay) bool { return r.group == m.Group && r.log != nil })
+	at := slices.IndexFunc(g.starting[h], func(r *groupReplay) bool { return r.group == m.Group && r.log.Exists() })
 	if at < 0 {
 		return cursor.Deliver
 	}
@@ -287,7 +287,7 @@ func (g *GroupLogs) replayable(h push.Handle, m GroupMessage) bool {
 func (g *GroupLogs) stop() {
 	for h, all := range g.starting {
 		behind := func(r *groupReplay) bool {
-			return r.resumes && (r.log == nil || !r.placed || r.place != r.log.Now(g.loop.Index))
+			return r.resumes && (!r.log.Exists() || !r.placed || r.place != r.log.Now(g.loop.Index))
 		}
 		if g.conns.At(h) != nil && slices.ContainsFunc(all, behind) {
 			g.out.End(h.Slot(), output.Graceful, push.CloseDrain, "upgrade while resuming a group")

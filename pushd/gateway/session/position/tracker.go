@@ -83,7 +83,7 @@ func New(r *conn.Records, messages *conn.Store, access *conn.Access, fleet conn.
 		conns: r, node: r.Node(), loop: r.Loop, queues: r.Queues, tracker: t, out: out,
 		ordersBroadcasts: fleet.OrdersBroadcasts,
 		starting:         map[push.Handle][]*groupReplay{},
-		polls:            map[push.Handle][]*grouplog.Log{},
+		polls:            map[push.Handle][]grouplog.Log{},
 	}
 	return t, nil
 }
