@@ -161,7 +161,8 @@ func (v *JWT) verified(token string, waited time.Duration) (map[string]any, erro
 // token is a JSON Web Token in its compact form, taken apart.
 type token struct {
 	alg, kid  string
-	critical  bool   // there is a crit
+	critical  bool // there is a crit
+	whole     string
 	text      string // that was signed
 	signature []byte
 	claims    map[string]any
@@ -183,6 +184,7 @@ func parseToken(s string) (t token, ok bool) {
 	t.alg, ok = header["alg"].(string)
 	t.kid, _ = header["kid"].(string)
 	_, t.critical = header["crit"]
+	t.whole = s
 	t.text = s[:len(parts[0])+1+len(parts[1])]
 	var err error
 	t.signature, err = segments.DecodeSegment(parts[2])

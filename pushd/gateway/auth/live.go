@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/keyed"
 	"github.com/pushfleet/pushfleet/internal/textfile"
 )
 
@@ -54,6 +55,8 @@ type JWT struct {
 	audiences []string
 	mapping   claimMapping
 
+	signatures signatures
+
 	mu          sync.Mutex // never held while the URL is asked
 	set, secret []Key
 	remote      *source     // nil: no URL
@@ -83,6 +86,7 @@ func NewJWT(o JWTOptions) (*JWT, error) {
 		o.Now = time.Now
 	}
 	v := &JWT{JWTOptions: o, wanted: make(chan struct{}, 1)}
+	v.signatures.secret = keyed.New()
 	v.audiences = slices.DeleteFunc(append([]string{o.Audience}, o.Audiences...), func(name string) bool { return name == "" })
 	var err error
 	v.mapping, err = parseClaimMapping(o.Claims)
@@ -167,7 +171,7 @@ func (v *JWT) State() (keys int, failing []string) {
 func (v *JWT) signed(t token, waited time.Duration) error {
 	for {
 		keys := v.keys.Load()
-		known, err := find(*keys, t)
+		known, err := v.check(keys, t)
 		if err == nil {
 			return nil
 		}

@@ -1,0 +1,65 @@
+package auth
+
+import (
+	"sync"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/keyed"
+)
+
+// A returning client usually presents the token that it had before, and a public-key signature costs as much as the rest
+// of its login on the event loop. So the node remembers which tokens had a valid signature. It remembers nothing else:
+// the claims, the expiry and the bans are checked at each login, and any change of the keys empties the memory.
+
+const (
+	// A generation ends after this time or this number of tokens. The last two generations are kept.
+	generationAge    = 30 * time.Minute
+	generationTokens = 1 << 20
+)
+
+// signatures is the tokens that one set of keys has signed, as hashes with a secret key. It is safe for concurrent use.
+type signatures struct {
+	secret keyed.Key
+
+	mu              sync.Mutex
+	keys            *[]Key
+	current, before map[uint64]struct{}
+	began           time.Time
+}
+
+// has reports whether add has recorded a token for these very keys.
+func (s *signatures) has(keys *[]Key, token uint64) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, current := s.current[token]
+	_, before := s.before[token]
+	return s.keys == keys && (current || before)
+}
+
+func (s *signatures) add(keys *[]Key, token uint64, now time.Time) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.keys != keys {
+		s.keys, s.current = keys, nil
+	}
+	if s.current == nil || len(s.current) >= generationTokens || now.Sub(s.began) >= generationAge {
+		s.before, s.current, s.began = s.current, map[uint64]struct{}{}, now
+	}
+	s.current[token] = struct{}{}
+}
+
+// check is find, but skips the signature of a token that the same keys have accepted before.
+func (v *JWT) check(keys *[]Key, t token) (known bool, _ error) {
+	if !public(t.alg) { // a shared secret is as fast as the lookup
+		return find(*keys, t)
+	}
+	hash := v.signatures.secret.Sum([]byte(t.whole))
+	if v.signatures.has(keys, hash) {
+		return true, nil
+	}
+	known, err := find(*keys, t)
+	if err == nil {
+		v.signatures.add(keys, hash, v.Now())
+	}
+	return known, err
+}
