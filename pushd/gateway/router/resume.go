@@ -48,6 +48,12 @@ func (r *Router) PollEnded(h push.Handle, head Link, groups []string) {
 	}
 }
 
+// Received records that a client has answered a ping which followed its last message. Unless the user may have another
+// client, the buffer drops the messages that are older than replay.ttl. now is in ns of the node's clock.
+func (r *Router) Received(h push.Handle, head Link, now int64) {
+	r.withSoleBuffer(h, head, func(b replay.Buffer) { b.DropBefore(now - int64(r.knobs.ReplayTTL.Get())) })
+}
+
 // NoteDrops is described at replay.Buffer.
 func (r *Router) NoteDrops(h push.Handle, head Link, n uint32) {
 	r.withConnBuffer(h, head, func(_ *shard, b replay.Buffer) { b.NoteDrops(n) })

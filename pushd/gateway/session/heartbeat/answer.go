@@ -98,7 +98,11 @@ func (h *Heartbeat) Answered(slot uint32) {
 	}
 	delay := h.conns.NowMS - s.pingedAt
 	s.pongDelay, s.pingedAt = uint16(min(delay/pongDelayUnit, math.MaxUint16)), 0
-	if c := h.conns.Conn(slot); delay >= lateLeast && c.State() == conn.StateOpen && h.hadMessage(c, activeMS) {
+	switch c := h.conns.Conn(slot); {
+	case c.State() != conn.StateOpen:
+	case delay < lateLeast && c.Is(conn.FlagResume) && c.Queue.Count == 0 && !h.hadMessage(c, 2*lateLeast): // the ping came last
+		h.node.Router.Received(h.conns.Handle(slot), c.Users, h.loop.Now())
+	case delay >= lateLeast && h.hadMessage(c, activeMS):
 		h.conns.Overdue(slot, c, "ping", delay)
 		h.conns.Alive(slot, c)
 		h.sendPing(slot, c)
