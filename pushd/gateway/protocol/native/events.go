@@ -58,7 +58,7 @@ func Control(event protocol.Event) (typ, pos string, json []byte) {
 type object []byte
 
 func begin(typ string) object {
-	return wire.AppendString(append(make(object, 0, 128), `{"type":`...), typ)
+	return wire.AppendString(append(make(object, 0, 192), `{"type":`...), typ)
 }
 
 func (o object) key(name string) object { return append(append(append(o, `,"`...), name...), `":`...) }

@@ -43,6 +43,23 @@ func (o *Writer) Event(slot uint32, c *conn.Conn, e protocol.Event) {
 	}
 }
 
+// EventSoon is like Event, but lets the frame share the next write. It reports whether further frames may join it.
+func (o *Writer) EventSoon(slot uint32, c *conn.Conn, e protocol.Event) (more bool) {
+	const sharedBytesMax = 768 // below the least queue.control_bytes_max
+	if c.Is(conn.FlagClosed) || c.State() != conn.StateOpen {
+		return false
+	}
+	frame := c.Protocol().Encode(o.conns.Scratch(), e)
+	switch size := int(o.states[slot].controlLen) + len(frame); {
+	case size > sharedBytesMax:
+		o.Control(slot, c, frame)
+		return false
+	case len(frame) > 0:
+		o.QueueControl(slot, frame)
+	}
+	return true
+}
+
 // pollEndDelay lets the messages that follow a gap share its response. It also keeps a client that gets a gap with
 // every request from polling in a tight loop.
 const pollEndDelay = 250 * time.Millisecond

@@ -30,6 +30,8 @@ type GroupLogs struct {
 	starting   map[push.Handle][]*groupReplay
 	polls      map[push.Handle][]grouplog.Log // the logs for which an open poll has sent a position
 
+	onlyPositions bool // during advance: the connection's control frames are positions, which more may join
+
 	ordersBroadcasts func() bool   // see conn.Fleet
 	login            *wire.Request // from Tracker.Begin to Start.End, if the connection has conn.FlagAllPositions
 }
@@ -148,8 +150,9 @@ func (g *GroupLogs) advance(slot uint32, c *conn.Conn) (more bool) {
 	}
 	g.conns.UpdateClock()
 	h := g.conns.Handle(slot)
+	g.onlyPositions = false
 	g.keep(h, func(r *groupReplay) bool {
-		return c.Queue.Count > 0 || g.out.HasControl(slot) || c.Is(conn.FlagDead|conn.FlagBlocked) || !g.step(slot, c, r)
+		return c.Queue.Count > 0 || g.out.HasControl(slot) && (!g.onlyPositions || r.resumes) || c.Is(conn.FlagDead|conn.FlagBlocked) || !g.step(slot, c, r)
 	})
 	return c.Queue.Count > 0 || g.out.HasControl(slot)
 }
@@ -242,7 +245,7 @@ func (g *GroupLogs) sendPosition(slot uint32, c *conn.Conn, r *groupReplay) (don
 		if !g.tracker.recalling(slot) {
 			pos = g.tracker.stored.frames.position(slot, c) // it has a part for stored group messages only since the first group
 		}
-		g.out.Event(slot, c, protocol.GroupPosition{Group: r.name, GroupPos: position.String(), Pos: pos})
+		g.onlyPositions = g.out.EventSoon(slot, c, protocol.GroupPosition{Group: r.name, GroupPos: position.String(), Pos: pos})
 		return true
 	}
 	return false
