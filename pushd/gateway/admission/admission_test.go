@@ -47,7 +47,7 @@ func (s storm) run() (o outcome) {
 		}
 		for _, ok := q.PopExcess(now); ok; _, ok = q.PopExcess(now) {
 			o.refused++
-			if delay := q.Defer(now); s.obey {
+			if delay, _ := q.Defer(now); s.obey {
 				returning[t+delay.Milliseconds()]++
 			}
 		}
@@ -100,7 +100,7 @@ func TestRefusedClientsReturnWhenThereIsTime(t *testing.T) {
 	if o.served != clients || o.timedOut > 0 || o.lastAt > 33*time.Second || o.refused > clients*5/4 {
 		t.Errorf("30 s of work: %+v", o)
 	}
-	if b := o.backlog; b.Waiting+b.Deferred < 25_000 || b.Waiting+b.Deferred > 27_000 || b.Rate < 950 || b.Rate > 1050 || b.Oldest > 2*time.Second {
+	if b := o.backlog; b.Waiting+b.Deferred < 25_000 || b.Waiting+b.Deferred > 27_000 || b.Rate < 950 || b.Rate > 1000*(1+refusalWeight) || b.Oldest > 2*time.Second {
 		t.Errorf("after 3 s, the backlog is %+v", b)
 	}
 }
@@ -145,6 +145,48 @@ func TestPacerShares(t *testing.T) {
 	}
 	f(0, 0.2, 0, 1, 3)
 	f(0, 0.2, pendingMax, 0.1, 1)
-	f(0.4, 0.2, 0, 0.06, 0.33)
+	f(0.4, 0.2, 0, 0.08, 0.37)
 	f(0.4, 0.4, 0, 0.04, 1)
+}
+
+func TestLoginsRunInBatchesUnderAQuota(t *testing.T) {
+	const login = 100 * time.Microsecond
+	var now, spent time.Duration
+	p := Pacer{Loops: 1, Quota: &Quota{Spent: func() time.Duration { return spent }}, Pending: func() int { return 0 }}
+	p.Quota.Set(0.2)
+	logins, pauses := 0, 0
+	for now < 10*time.Second {
+		if ready, pause := p.Ready(int64(now)); ready {
+			p.Spend(login)
+			now, spent, logins = now+login, spent+login, logins+1
+		} else if p.EndTurn(); pause > 0 {
+			now, pauses = now+pause, pauses+1
+		}
+	}
+	if logins < 10*pauses {
+		t.Errorf("%d logins in %d batches", logins, pauses)
+	}
+}
+
+func TestConnectionsWaitInTheKernelOnlyWhileTheQuotaIsUsedUp(t *testing.T) {
+	f := func(quota, used float64, wantMin, wantMax int) {
+		t.Helper()
+		var now time.Duration
+		p := Pacer{Loops: 1, Quota: &Quota{Spent: func() time.Duration { return time.Duration(used * float64(now)) }}}
+		p.Quota.Set(quota)
+		accepted := 0
+		for ; now < 10*time.Second; now += acceptCost {
+			if p.AcceptPause(int64(now)) == 0 {
+				p.Accepted()
+				accepted++
+			}
+		}
+		if accepted/10 < wantMin || accepted/10 > wantMax {
+			t.Errorf("quota %g, of which %g is used: %d connections a second", quota, used, accepted/10)
+		}
+	}
+	f(0, 1, 10_000, 10_000)
+	f(0.5, 0.2, 10_000, 10_000)
+	f(0.5, 0.5, 490, 520)
+	f(0.001, 0.001, 45, 60)
 }

@@ -12,6 +12,10 @@ const (
 	// pendingMax limits the logins of a loop that wait for other nodes or the store, beyond the assured share. Their
 	// requests share queues with the messages, so more of them would delay the messages and finish no earlier.
 	pendingMax = 64
+	// acceptCost is about the CPU time of accepting a connection and refusing its request.
+	acceptCost = 100 * time.Microsecond
+	// acceptShareMin lets a loop answer 50 new connections a second under any quota.
+	acceptShareMin = 0.005
 	// pauseMin keeps a loop from waking too often.
 	pauseMin = 2 * time.Millisecond
 )
@@ -23,20 +27,19 @@ type Pacer struct {
 	Quota   *Quota     // nil: the process has none
 	Pending func() int // returns the number of logins that have had their turn, and wait for a response
 
-	credit   time.Duration // of the assured share
-	creditAt int64
-	spent    time.Duration // in this iteration
+	logins, accepts budget        // the assured share of each
+	spent           time.Duration // in this iteration
 }
 
 // EndTurn begins the next loop iteration.
 func (p *Pacer) EndTurn() { p.spent = 0 }
 
-// share returns the assured CPU time per second.
-func (p *Pacer) share() float64 {
-	return assuredShare * min(1, p.Quota.cores(p.Loops)/float64(p.Loops))
+// assured adds the assured share to a budget, and returns how long the budget stays empty.
+func (p *Pacer) assured(b *budget, shareMin float64, now int64) time.Duration {
+	share := max(shareMin, assuredShare*min(1, p.Quota.cores(p.Loops)/float64(p.Loops)))
+	most := time.Duration(share * float64(creditPeriod))
+	return b.refill(now, share, -max(most, sliceMax), most)
 }
-
-func (p *Pacer) creditMax() time.Duration { return time.Duration(p.share() * float64(creditPeriod)) }
 
 // Ready reports whether a login may begin. If not, pause is the time after which to ask again; 0 stands for the next
 // loop iteration. The end of a pending login is a reason to ask earlier.
@@ -44,18 +47,12 @@ func (p *Pacer) Ready(now int64) (ready bool, pause time.Duration) {
 	if p.spent >= sliceMax {
 		return false, 0
 	}
-	p.credit = min(p.creditMax(), p.credit+time.Duration(p.share()*float64(now-p.creditAt)))
-	p.creditAt = now
-	if p.credit >= 0 {
-		return true, 0
+	pause = p.assured(&p.logins, 0, now)
+	if pause > 0 && p.Pending() < pendingMax {
+		pause = min(pause, p.Quota.overdrawn(now))
 	}
-	pause = time.Duration(float64(-p.credit) / p.share())
-	if p.Pending() < pendingMax {
-		overdrawn := p.Quota.overdrawn(now)
-		if overdrawn == 0 {
-			return true, 0
-		}
-		pause = min(pause, overdrawn)
+	if pause == 0 {
+		return true, 0
 	}
 	return false, max(pause, pauseMin)
 }
@@ -63,5 +60,18 @@ func (p *Pacer) Ready(now int64) (ready bool, pause time.Duration) {
 // Spend charges the time that a login has taken.
 func (p *Pacer) Spend(d time.Duration) {
 	p.spent += d
-	p.credit = max(p.credit-d, -max(p.creditMax(), sliceMax))
+	p.logins.balance -= d
 }
+
+// AcceptPause returns how long new connections should stay in the kernel's queue, because even reading and refusing
+// their requests would exhaust the CPU quota. Call Accepted for each that the loop takes.
+func (p *Pacer) AcceptPause(now int64) time.Duration {
+	pause := p.assured(&p.accepts, acceptShareMin, now)
+	if pause > 0 {
+		pause = min(pause, p.Quota.overdrawn(now))
+	}
+	return pause
+}
+
+// Accepted charges a new connection.
+func (p *Pacer) Accepted() { p.accepts.balance -= acceptCost }

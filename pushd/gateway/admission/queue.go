@@ -128,8 +128,12 @@ func (q *Queue) PopExcess(now int64) (slot uint32, ok bool) {
 	}
 }
 
-// Defer reserves a time at which a refused client is to return, and returns the delay until then.
-func (q *Queue) Defer(now int64) time.Duration { return q.returns.reserve(now, q.rate.perSecond) }
+// Defer reserves a time at which a refused client is to return, and returns the delay until then. If no time is free,
+// booked is false: more clients want to log in than one storm can bring.
+func (q *Queue) Defer(now int64) (delay time.Duration, booked bool) {
+	q.rate.refused++
+	return q.returns.reserve(now, q.rate.capacity)
+}
 
 func (q *Queue) backlog(now int64) Backlog {
 	b := Backlog{Waiting: int64(q.Len()), Deferred: q.returns.pending(now)}
@@ -137,7 +141,7 @@ func (q *Queue) backlog(now int64) Backlog {
 		b.Oldest = time.Duration(now - q.members[q.first()].since)
 	}
 	if b.Waiting+b.Deferred > 0 {
-		b.Rate = q.rate.perSecond
+		b.Rate = q.rate.capacity
 	}
 	return b
 }

@@ -11,7 +11,8 @@ import (
 // of connected clients by up to a period on each node that they pass. So logins leave a part of the quota unused.
 const (
 	quotaPeriod = 100 * time.Millisecond // the default of control groups
-	quotaShare  = 0.8
+	quotaShare  = 0.9
+	quotaBurst  = 0.2 // of a period's quota
 	// quotaReadEvery limits the system calls that read the CPU time.
 	quotaReadEvery = 500 * time.Microsecond
 )
@@ -23,10 +24,10 @@ type Quota struct {
 
 	limit atomic.Uint64 // the bits of a float64, in cores; 0 for none
 
-	mu      sync.Mutex
-	balance time.Duration
-	spent   time.Duration
-	readAt  int64
+	mu     sync.Mutex
+	budget budget
+	spent  time.Duration
+	pause  time.Duration
 }
 
 // Set sets the quota in cores, or 0 for none.
@@ -48,11 +49,10 @@ func (q *Quota) overdrawn(now int64) time.Duration {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if elapsed := time.Duration(now - q.readAt); elapsed >= quotaReadEvery {
-		spent, period := q.Spent(), cores*float64(quotaPeriod)
-		balance := float64(q.balance-(spent-q.spent)) + cores*quotaShare*float64(elapsed)
-		q.balance = time.Duration(max(-period, min(balance, period*(1-quotaShare)/2)))
-		q.spent, q.readAt = spent, now
+	if time.Duration(now-q.budget.refilledAt) >= quotaReadEvery {
+		spent, period := q.Spent(), time.Duration(cores*float64(quotaPeriod))
+		q.budget.balance -= spent - q.spent
+		q.spent, q.pause = spent, q.budget.refill(now, cores*quotaShare, -period, time.Duration(float64(period)*quotaBurst))
 	}
-	return time.Duration(float64(max(0, -q.balance)) / (cores * quotaShare))
+	return q.pause
 }

@@ -6,6 +6,9 @@ const (
 	rateWindow = 500 * time.Millisecond // several periods of a CPU quota
 	// rateStepMax limits the time between two observations that counts, so that a stall does not look like a low rate.
 	rateStepMax = 200 * time.Millisecond
+	// refusalWeight is the cost of a refusal in logins. Without it, the refusals at the start of a storm would make the
+	// loop seem slow, and the clients would be told to return later than necessary.
+	refusalWeight = 0.2
 	// rateAgeMax is the time without a queue after which a rate says nothing about the next storm.
 	rateAgeMax = 10 * time.Second
 )
@@ -15,10 +18,11 @@ const (
 type rate struct {
 	known     bool
 	perSecond float64
+	capacity  float64 // what perSecond would be without the refusals
 
-	observedAt int64
-	elapsed    time.Duration // in the current window
-	served     int
+	observedAt      int64
+	elapsed         time.Duration // in the current window
+	served, refused int
 }
 
 // resume is called when a login begins to wait in an empty queue.
@@ -37,9 +41,10 @@ func (r *rate) observe(now int64, served int) {
 	if r.elapsed < rateWindow {
 		return
 	}
-	sample := float64(r.served) / r.elapsed.Seconds()
+	next := rate{known: true, perSecond: float64(r.served) / r.elapsed.Seconds(), observedAt: now}
+	next.capacity = next.perSecond + min(refusalWeight*float64(r.refused)/r.elapsed.Seconds(), next.perSecond)
 	if r.known {
-		sample = (sample + r.perSecond) / 2
+		next.perSecond, next.capacity = (next.perSecond+r.perSecond)/2, (next.capacity+r.capacity)/2
 	}
-	*r = rate{known: true, perSecond: sample, observedAt: now}
+	*r = next
 }

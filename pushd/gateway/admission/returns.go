@@ -9,7 +9,7 @@ const (
 	// returnSeconds is the longest delay. It equals the default of replay.ttl, after which a client would get a gap.
 	returnSeconds = 60
 	// overbooking lets a few more clients return than the loop serves, so that it never waits for them.
-	overbooking = 1.2
+	overbooking = 1.1
 	// returnRateMin keeps one bad measurement from sending all clients away for the longest delay.
 	returnRateMin = 20
 )
@@ -31,20 +31,20 @@ func (r *returns) advance(now int64) {
 	}
 }
 
-// reserve books the first second in which the loop has time for another login. If there is none, the client returns in
-// the second half of the horizon, and may be refused again.
-func (r *returns) reserve(now int64, perSecond float64) time.Duration {
+// reserve books the first second in which the loop has time for another login. If there is none, the client returns at
+// a random time, and may be refused again.
+func (r *returns) reserve(now int64, perSecond float64) (delay time.Duration, booked bool) {
 	r.advance(now)
 	capacity := int32(max(perSecond, returnRateMin) * overbooking)
 	ahead := int64(2) // the queue is full for the first second
 	for ahead < returnSeconds && *r.at(r.second + ahead) >= capacity {
 		ahead++
 	}
-	if ahead == returnSeconds {
-		ahead = returnSeconds/2 + rand.Int64N(returnSeconds/2)
+	if booked = ahead < returnSeconds; !booked {
+		ahead = returnSeconds/6 + rand.Int64N(returnSeconds*5/6)
 	}
 	*r.at(r.second + ahead)++
-	return time.Duration((r.second+ahead)*int64(time.Second)-now) + rand.N(time.Second)
+	return time.Duration((r.second+ahead)*int64(time.Second)-now) + rand.N(time.Second), booked
 }
 
 func (r *returns) pending(now int64) (clients int64) {

@@ -11,8 +11,8 @@ import (
 
 const (
 	// A flood begins after floodPeriods with more than floodRatio refused connections for each one that is kept, and at
-	// least floodMin. The clients of a single storm are refused within that time, and so they learn when to return.
-	floodPeriods = 5
+	// least floodMin. The Handler does not report the clients for which it has reserved a time to return.
+	floodPeriods = 2
 	floodRatio   = 1
 	floodMin     = 64
 	// floodQueueMin lets a node that has kept hardly any connections recover.

@@ -99,8 +99,10 @@ func (h *Handshakes) pending() int { return h.out.Paused() + h.awaitingStore }
 // refuseBusy tells a client when to return.
 func (h *Handshakes) refuseBusy(slot uint32, r *wire.Request, head []byte) {
 	h.forwarded(slot, head)
-	delay := h.conns.Admission.Requests.Defer(h.loop.Now())
-	h.loop.Shed(false)
+	delay, booked := h.conns.Admission.Requests.Defer(h.loop.Now())
+	if !booked {
+		h.loop.Shed(false)
+	}
 	delete(h.waiting, slot)
 	h.reject(slot, push.CloseBusy, &wire.HTTPError{Status: http.StatusServiceUnavailable, Code: push.CloseBusy.String(),
 		Message:    "too many clients are logging in: connect again after retry_ms",
