@@ -78,6 +78,15 @@ type Int struct{ cell }
 // Get returns the value in force.
 func (h *Int) Get() int64 { return h.bits.Load() }
 
+// IsDefault reports whether the value in force equals the default.
+func (h *Int) IsDefault() bool { return h.Get() == h.k.def }
+
+// RaiseDefault adapts the default to a large machine, within the knob's range. Call it before the knob is set or read.
+func (h *Int) RaiseDefault(def int64) {
+	h.k.def = min(max(h.k.def, def), h.k.max)
+	h.bits.Store(h.k.def)
+}
+
 // Duration is the handle of a span of time.
 type Duration struct{ cell }
 

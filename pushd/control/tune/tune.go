@@ -204,6 +204,9 @@ type burst struct {
 	allocs uint64 // bytes allocated since the start
 	kept   uint64 // bytes of heap that returning it has left
 	high   bool   // the heap was large a second ago
+
+	seconds uint64 // since the heap was returned
+	garbage uint64 // bytes allocated since then
 }
 
 // bigHeap is garbage worth returning: a burst of handshakes leaves some 3 KB
@@ -219,26 +222,46 @@ const (
 // outlive a collection and raise the next goal. Ask each second, with all that was allocated so far.
 func (b *burst) over(allocs, heap uint64) bool {
 	quiet := allocs-b.allocs < quietAllocs
+	b.seconds, b.garbage = b.seconds+1, b.garbage+allocs-b.allocs
 	b.allocs, b.kept = allocs, min(b.kept, heap)
 	was := b.high
 	b.high = heap > b.kept+max(b.kept/4, bigHeap)
 	return was && b.high && quiet
 }
 
+// A node with many users is never quiet, and its heap would stay at three times the live bytes. So the heap is also
+// returned at intervals, each of which is long enough that a collection takes about 0.5 % of a core.
+const (
+	trimSecondsMin = 10
+	liveEachSecond = 6 << 20
+)
+
+// due reports whether such an interval has ended, and has left enough garbage. A busy process waits longer.
+func (b *burst) due(live uint64, busy bool) bool {
+	interval := max(trimSecondsMin, live/liveEachSecond)
+	if busy {
+		interval *= 4
+	}
+	return b.seconds >= interval && b.garbage >= bigHeap
+}
+
 // Trim lets a small heap grow during a burst, and returns it to the machine when that
-// has ended, once. Call it each second, from one goroutine.
+// has ended, and at intervals. Call it each second, from one goroutine.
 func (t *Tuner) Trim() {
 	busy := t.c.CPU.Busy() // with a small CPU quota, even an overloaded node allocates so little that it seems quiet
 	if t.Held() {
 		return
 	}
 	allocs, live, heap := heapInUse()
-	if hasty := allocs-t.burst.allocs >= hastyAllocs && live <= hastyLive; t.hasty.Swap(hasty) != hasty {
+	refills := allocs-t.burst.allocs >= hastyAllocs // a returned heap would be back within seconds
+	if hasty := refills && live <= hastyLive; t.hasty.Swap(hasty) != hasty {
 		t.turn()
 	}
-	if t.burst.over(allocs, heap) && !busy {
+	ended := t.burst.over(allocs, heap)
+	if ended && !busy || t.burst.due(live, busy) && !refills && t.c.Knobs.Percent.IsDefault() {
 		debug.FreeOSMemory()
 		_, _, t.burst.kept = heapInUse()
+		t.burst.seconds, t.burst.garbage = 0, 0
 	}
 }
 

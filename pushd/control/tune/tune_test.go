@@ -257,6 +257,24 @@ func TestTheHeapOfABurstIsReturnedOnce(t *testing.T) {
 	f(1, 14, true)
 }
 
+func TestTheHeapOfABusyNodeIsReturnedAtIntervals(t *testing.T) {
+	f := func(liveMB, allocatedKB uint64, want int) {
+		t.Helper()
+		var b burst
+		seconds := 0
+		for ; seconds < 1000 && !b.due(liveMB<<20, false); seconds++ {
+			b.over(b.allocs+allocatedKB<<10, 0)
+		}
+		if seconds != want {
+			t.Errorf("%d MB live and %d KB/s: returned after %d s, want %d", liveMB, allocatedKB, seconds, want)
+		}
+	}
+	f(30, 4096, 10)
+	f(900, 4096, 150)
+	f(30, 64, 128)
+	f(30, 0, 1000)
+}
+
 func TestASmallHeapMayGrowDuringABurst(t *testing.T) {
 	story(t, func(f *fake, expect func(string, ...string)) {
 		f.Start()
