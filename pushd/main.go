@@ -63,6 +63,7 @@ func run(args []string) int {
 		runtime.GOMAXPROCS(tune.Processors(cfg.Loops, runtime.NumCPU(), runtime.GOMAXPROCS(0)))
 	}
 	cfg.MemoryLimit = procfs.Host().Self().Cgroups().LowestMemoryLimit()
+	cfg.MachineMemory = procfs.Host().Meminfo().Sum("MemTotal")
 	level := new(slog.LevelVar) // turned by the knob log.level
 	log := daemon.Log(os.Stderr, level, cfg.LogFormat, os.Getenv)
 	warnings.Log(log)

@@ -60,7 +60,7 @@ func (k *knobs) planCopy(ctx context.Context, production []pushdapi.Knob, sameRe
 	for _, have := range own {
 		name := knob.ReleasedName(have.Name)
 		want, known := k.production[name]
-		otherDefault := !sameRelease && want.Value == want.Default && name != "conns.max" // whose default depends on the machine
+		otherDefault := !sameRelease && want.Value == want.Default && !slices.Contains(machineDefaults(), name)
 		switch {
 		case !known, have.Value == want.Value, have.Value != have.Default, otherDefault:
 		case have.Acts == actsAtRestart, isDiagnostic(name), blocksMirroring(name):
@@ -131,4 +131,9 @@ func (e *experiment) prepareShadows(ctx context.Context) error {
 		return nil
 	}
 	return e.apply(ctx, e.o.Plan.Slots()[0])
+}
+
+// machineDefaults returns the knobs whose defaults depend on the machine.
+func machineDefaults() []string {
+	return []string{"conns.max", "groups.max", "replay.bytes_max", "replay.group_bytes_max", "memory.message_bytes_max"}
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"os"
 	"time"
 
@@ -62,6 +63,7 @@ func Knobs() *knob.Registry { return newKnobs(1 << 24).registry }
 func startKnobs(cfg *config.Config, connsMax int64) (knobs, error) {
 	k := newKnobs(connsMax)
 	k.queue.Apps = apps.New(k.registry, cfg.AppNames())
+	k.followMemory(min(cfg.MachineMemory, cmp.Or(cfg.MemoryLimit, cfg.MachineMemory)))
 	if err := tune.FitMemory(k.registry, cfg.MemoryLimit); err != nil {
 		return k, err
 	}
@@ -74,6 +76,12 @@ func startKnobs(cfg *config.Config, connsMax int64) (knobs, error) {
 	k.started = k.registry.List()
 	k.settings = cfg.Shared(k.registry)
 	return k, nil
+}
+
+// followMemory raises the defaults that a node with many users would reach before its memory, in bytes, is used up.
+func (k knobs) followMemory(memory int64) {
+	k.router.FollowMemory(memory)
+	k.messages.RaiseDefault(memory / 8 &^ (128<<20 - 1))
 }
 
 func newKnobs(connsMax int64) knobs {

@@ -68,7 +68,8 @@ type Config struct {
 
 	Knobs map[string]string // start values of knobs by name
 
-	MemoryLimit int64 // bytes that the control group allows, 0 = no limit; measured, not a setting
+	MemoryLimit   int64 // bytes that the control group allows, 0 = no limit; measured, not a setting
+	MachineMemory int64 // bytes, 0 = unknown; measured too
 
 	FleetSettings FleetSettings
 

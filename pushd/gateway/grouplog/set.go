@@ -37,11 +37,11 @@ type Config struct {
 	Loops       int
 	Groups      *grouptable.Table
 	Messages    *slab.Messages
-	Clock       func() uint32 // the node's wrapping millisecond clock
-	Nanos       func() int64  // the same clock in ns; needed only with peers
-	MessagesMax *knob.Int     // per group
-	BytesMax    *knob.Int     // per node
-	GroupsMax   *knob.Int     // with members; as many again may have a log without members
+	Clock       func() uint32            // the node's wrapping millisecond clock
+	Nanos       func() int64             // the same clock in ns; needed only with peers
+	MessagesMax *knob.Int                // per group
+	BytesMax    interface{ Get() int64 } // per node
+	GroupsMax   *knob.Int                // with members; as many again may have a log without members
 	TTL         *knob.Duration
 }
 

@@ -88,7 +88,7 @@ func (s *shard) expire(now, ttl uint32) (more bool) {
 
 // evict enforces replay.bytes_max. It frees a sixteenth of the limit, so that few messages cause a search.
 func (r *Router) evict() {
-	limit := r.knobs.ReplayBytes.Get()
+	limit := r.replayBytes.Get()
 	if r.buffers.Bytes() <= limit || !r.evicting.TryLock() {
 		return
 	}

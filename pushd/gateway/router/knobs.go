@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
 // Knobs are the bounds that the router obeys.
@@ -25,6 +26,30 @@ type Knobs struct {
 	ClientRate     *knob.Int // per connection
 }
 
+// replayBytesLeast is the default of each replay budget on a small machine.
+const replayBytesLeast = 64 << 20
+
+// FollowMemory raises the defaults that limit the number of users or groups to fit the memory, in bytes.
+func (k Knobs) FollowMemory(memory int64) {
+	k.GroupsMax.RaiseDefault(memory / (4 << 10) &^ 0xffff)
+	k.ReplayBytes.RaiseDefault(memory / 64 &^ (16<<20 - 1))
+	k.LogBytes.RaiseDefault(memory / 64 &^ (16<<20 - 1))
+}
+
+// replayBudget is a limit for replay buffers. A default that follows the machine's memory leaves room for the queues
+// if an operator has set a lower limit for all messages.
+type replayBudget struct {
+	knob     *knob.Int
+	messages *slab.Messages
+}
+
+func (b replayBudget) Get() int64 {
+	if limit := b.knob.Get(); limit <= replayBytesLeast || !b.knob.IsDefault() {
+		return limit
+	}
+	return min(b.knob.Get(), max(replayBytesLeast, b.messages.Max()/8))
+}
+
 // NewKnobs declares them.
 func NewKnobs(r *knob.Registry) Knobs {
 	return Knobs{
@@ -33,7 +58,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 		UsersMax: r.Int(knob.Spec{Name: "conn.users_max", Unit: "users", Risk: knob.Medium, Acts: knob.NewConns,
 			Help: "Maximum number of users logged in on one connection. Further logins are refused."}, 32, 1, 4096),
 		GroupsMax: r.Int(knob.Spec{Name: "groups.max", Unit: "groups", Risk: knob.Medium, Acts: knob.NewConns,
-			Help: "Maximum number of groups that have members on this node. At this limit, a request to join any other group is refused."}, 65536, 0, 4<<20),
+			Help: "Maximum number of groups that have members on this node. At this limit, a request to join any other group is refused."}, 65536, 0, 8<<20),
 		ConnGroupsMax: r.Int(knob.Spec{Name: "conn.groups_max", Unit: "groups", Risk: knob.Medium, Acts: knob.NewConns,
 			Help: "Maximum number of groups that one connection can join."}, 64, 0, 65535),
 		PresenceMax: r.Int(knob.Spec{Name: "presence.users_max", Unit: "users", Risk: knob.Medium,
@@ -57,10 +82,10 @@ func NewKnobs(r *knob.Registry) Knobs {
 			Help: `Number of recent messages that are kept for each user, so that they can be replayed when a client resumes. A client that missed more than this number is notified of the loss with a "gap" frame.`}, 32, 0, 4096),
 		ReplayBytes: r.Bytes(knob.Spec{Name: "replay.bytes_max", Risk: knob.Low,
 			Help: "Memory limit for all replay buffers. Beyond this limit, the least recently used buffers are discarded."},
-			64<<20, 0, 64<<30),
+			replayBytesLeast, 0, 64<<30),
 		LogMessages: r.Int(knob.Spec{Name: "replay.group_messages_max", Unit: "messages", Risk: knob.Low,
 			Help: `Number of recent messages that are kept for replay in each group with resumable subscriptions. A client that missed more than this number is notified of the loss with a "gap" frame.`}, 1024, 0, 65536),
 		LogBytes: r.Bytes(knob.Spec{Name: "replay.group_bytes_max", Risk: knob.Low,
-			Help: "Memory limit for the replay buffers of all groups. A single group can use at most one eighth of this limit. Beyond the limit, the largest buffers lose their oldest messages."}, 64<<20, 0, 64<<30),
+			Help: "Memory limit for the replay buffers of all groups. A single group can use at most one eighth of this limit. Beyond the limit, the largest buffers lose their oldest messages."}, replayBytesLeast, 0, 64<<30),
 	}
 }

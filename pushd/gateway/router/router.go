@@ -86,10 +86,11 @@ type Router struct {
 	seed    maphash.Seed // per router, so that nobody can aim names at one slot
 	mem     *slab.Mapping
 
-	shards   [shards]shard
-	ending   atomic.Bool
-	copying  atomic.Bool // during a pre-copy, no replay buffer is deleted
-	evicting sync.Mutex
+	shards      [shards]shard
+	ending      atomic.Bool
+	copying     atomic.Bool // during a pre-copy, no replay buffer is deleted
+	replayBytes replayBudget
+	evicting    sync.Mutex
 }
 
 // Counts is how much a router holds.
@@ -117,7 +118,8 @@ func New(c Config) (*Router, error) {
 	r.Activity = replay.NewActivity(groups, r.loops, c.Clock, c.Knobs.ReplayTTL, c.Epoch != "")
 	r.buffers = replay.NewPool(replay.Config{Messages: c.Messages, MessagesMax: c.Knobs.ReplayMessages, Activity: r.Activity, Clock: c.Clock, Epoch: c.Epoch})
 	r.Logs = grouplog.New(grouplog.Config{Loops: r.loops, Groups: groups, Messages: c.Messages, Clock: c.Clock, Nanos: c.Nanos,
-		MessagesMax: c.Knobs.LogMessages, BytesMax: c.Knobs.LogBytes, GroupsMax: c.Knobs.GroupsMax, TTL: c.Knobs.ReplayTTL})
+		MessagesMax: c.Knobs.LogMessages, BytesMax: replayBudget{c.Knobs.LogBytes, c.Messages}, GroupsMax: c.Knobs.GroupsMax, TTL: c.Knobs.ReplayTTL})
+	r.replayBytes = replayBudget{c.Knobs.ReplayBytes, c.Messages}
 	r.Presence.init(c.Presence, c.Knobs.PresenceMax)
 	r.Presence.turn = c.MemberTurn
 	r.Rosters, r.Retained = roster.New(), retained.New(c.Knobs.RetainBytes)
