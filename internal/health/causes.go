@@ -20,7 +20,7 @@ func causals() []causal {
 	delays := []string{"delivery_slow", "clients_late", "dropping", "attempts_failing", "tests_failing", "publishes_refused", "failures_rising", "traffic_changed", "traffic_stopped"}
 	store := slices.Concat(delays, []string{pushdapi.ProblemStoreUnavailable, "store_degraded", "store_slow", "store_delays", "store_refusing", "store_not_forwarded"})
 	links := slices.Concat(store, []string{"clients_gone", "link_down", "link_slow", "link_delays", "logins_unconfirmed", "flooding"})
-	node := slices.Concat(logins, links, []string{"reconnect_loop", "loop_silent", "stalled", "cpu_short", "handshake_backlog", "stream_behind"})
+	node := slices.Concat(logins, links, []string{"reconnect_loop", "loop_silent", "stalled", "cpu_short", "handshake_backlog", problemLoginsWaiting, "stream_behind"})
 	host := slices.Concat(node, []string{"keeper_down", "no_leader", problemKeeperLost, "settings_differ", pushdapi.ProblemIsolated})
 	keepers := []string{"keeper_down", problemKeeperLost, "knob_drift"}
 	webhooks := []string{"webhooks_lost", "commands_refused"}
@@ -31,7 +31,7 @@ func causals() []causal {
 		{"certificate_expired", logins}, {pushdapi.ProblemCertificateName, logins}, {"token_keys_failing", logins},
 		{pushdapi.ProblemNATSUnreachable, links}, {"link_down", links}, {"packet_loss", slices.Concat(logins, delays, []string{"reconnect_loop"})}, {"listener_failing", logins},
 		{pushdapi.ProblemSecondStore, store}, {"store_disk_failed", store}, {pushdapi.ProblemStoreUnavailable, store}, {"store_full", delays}, {pushdapi.ProblemStoreReplaced, delays},
-		{"loop_silent", node}, {"stalled", node}, {"handshake_backlog", logins}, {"link_slow", links}, {"link_delays", delays}, {"logins_unconfirmed", delays},
+		{"loop_silent", node}, {"stalled", node}, {problemLoginsWaiting, append(slices.Clip(logins), "handshake_backlog")}, {"handshake_backlog", logins}, {"link_slow", links}, {"link_delays", delays}, {"logins_unconfirmed", delays},
 		{"store_slow", store}, {"store_delays", delays}, {"store_refusing", delays}, {"store_degraded", delays}, {"stream_behind", delays}, {"cpu_short", delays},
 		{"backend_failing", webhooks}, {"backend_slow", webhooks},
 		{"keepers_unreachable", keepers}, {"no_leader", keepers},

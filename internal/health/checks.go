@@ -8,8 +8,12 @@ import (
 	"github.com/pushfleet/pushfleet/internal/units"
 )
 
-// listenerFailing needs an earlier success, because a firewall may admit only a load balancer to a client port.
+// listenerFailing needs an earlier success, because a firewall may admit only a load balancer to a client port. A
+// backlog of logins shows that the port works.
 func listenerFailing(s, _ *pushdapi.Stats) string {
+	if hasLoginBacklog(s) {
+		return ""
+	}
 	for _, c := range s.Checks {
 		if c.Failures > pushdapi.CheckFailuresMax && !c.Verified.IsZero() {
 			return fmt.Sprintf("the client address %s no longer delivers test messages to %s: %s", c.Listener, c.By, c.Error)

@@ -171,7 +171,9 @@ func findings(v *View) []Finding {
 		}
 	}
 	for i := range all {
-		if f := &all[i]; len(f.Where) > 0 && len(v.Nodes) > 1 && asksOneNode(f.Next) {
+		if f := &all[i]; f.Code == problemLoginsWaiting && pushdapi.FleetLogins(v.answered()).Waiting() > 0 {
+			f.Message = describeLogins(pushdapi.FleetLogins(v.answered()))
+		} else if len(f.Where) > 0 && len(v.Nodes) > 1 && asksOneNode(f.Next) {
 			f.Next += " --node " + pushdapi.Quote(f.Where[0])
 		}
 	}

@@ -108,6 +108,11 @@ func TestNodeRules(t *testing.T) {
 	f("stalled", "5", func(s *stats) { s.Process.StandstillPercent = 5 })
 	f("stalled", "2 s", func(s *stats) { s.Process.StandstillMax = 2 })
 	f("cpu_short", "200 ms", func(s *stats) { s.Process.SchedP99 = 0.2 })
+	f("", "", func(s *stats) { s.Logins = &pushdapi.Logins{Queued: 500, Rate: 2000, ExpectedSeconds: 0.25} })
+	f("logins_waiting", "9,000 users are waiting to log in, which should take about 30 s", func(s *stats) {
+		s.Logins = &pushdapi.Logins{Queued: 300, Deferred: 8700, Rate: 300, ExpectedSeconds: 30}
+		s.Checks = []pushdapi.ListenerCheck{{Failures: 9, Verified: noon(), Error: "check the firewall"}}
+	})
 	f("handshake_backlog", "1,800 clients", func(s *stats) { s.TLS.Waiting = 1800 })
 	f("link_down", "gw-1", func(s *stats) { s.Links[0].Silent = true })
 	f("flooding", "12 partitions", func(s *stats) { s.Partitions = &pushdapi.Partitions{Flooded: 12} })

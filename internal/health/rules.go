@@ -115,6 +115,7 @@ func Rules() []Rule {
 		rule("cpu_throttled", Nodes, critical, "cpu throttled", "pushctl doctor", "NodeProblem").onNode(long, cpuThrottled),
 		rule("stalled", Nodes, warning, "stands still", "pushctl rec show --fields process.standstill,cpu.steal", "Standstill").onNode(0, stalled),
 		rule("handshake_backlog", Nodes, critical, "handshakes wait", "pushctl knob list tls", "NodeProblem").onNode(short, handshakeBacklog),
+		rule(problemLoginsWaiting, Nodes, warning, "logins are queued", "pushctl stats", "NodeWarning").onNode(short, loginsWaiting),
 		rule("cpu_short", Nodes, warning, "short of cpu", "pushctl pprof profile", "SchedulerLatency").onNode(0, cpuShort),
 
 		rule(pushdapi.ProblemNATSUnreachable, Links, critical, "no NATS", "pushctl stats", "NodeProblem"),

@@ -100,6 +100,9 @@ type Stats struct {
 
 	UnknownVariables []string `json:"unknown_variables,omitempty" added:"6"` // begin with PUSHD_, but are not settings; at most 32
 	Service          *Service `json:"service,omitempty" added:"6"`           // of all applications; releases up to 0.5.0 omit it
+
+	Logins    *Logins `json:"logins,omitempty" added:"8"`     // releases up to 0.7.0 omit it
+	GroupsMax int64   `json:"groups_max,omitempty" added:"8"` // the knob groups.max
 }
 
 // The values of Stats.Fleet.

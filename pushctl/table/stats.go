@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -198,6 +199,17 @@ func plus(v float64) string {
 	return units.Dash
 }
 
+// statsLogins shows the clients that wait to log in, as long as the longest window remembers any.
+func statsLogins(l *pushdapi.Logins) []string {
+	if l == nil || l.Waiting() == 0 && l.Level.S100 < 1 {
+		return nil
+	}
+	return []string{
+		windows("logins waiting", units.Count(l.Waiting()), l.Level, column.Mean, orNone(l.Rate > 0, "about "+units.Seconds(math.Ceil(l.ExpectedSeconds))+" to go")),
+		windows("  oldest", units.Seconds(l.OldestSeconds), l.Age, units.Seconds, ""),
+	}
+}
+
 // statsTLS tells of clients that speak TLS with the node.
 func statsTLS(s *pushdapi.Stats) []string {
 	t := s.TLS
@@ -241,7 +253,7 @@ func statsRates(s *pushdapi.Stats, wide bool) []string {
 		units.Count(users.Users), orNone(users.Silent > 0, units.Count(users.Silent)+" silent"), orNone(s.Groups > 0, units.Plural(s.Groups, "group")),
 		orNone(c.Handshaking > 0, units.Count(c.Handshaking)+" handshaking"),
 		orNone(c.Max > 0, "limit "+units.Plural(c.Max, "connection"))}))
-	lines = append(append(lines, statsTLS(s)...), statsTee(s)...)
+	lines = slices.Concat(lines, statsLogins(s.Logins), statsTLS(s), statsTee(s))
 	lines = append(lines,
 		windows("published", "", s.Published, units.Rate, ""),
 		windows("delivered", "", s.Delivered, units.Rate, latency(s.Latency, wide)),

@@ -69,7 +69,7 @@ func Sum(nodes []*pushdapi.Stats) *pushdapi.Stats {
 		addTo(t.DroppedBy, n.DroppedBy)
 		addTo(t.ClosedBy, n.ClosedBy)
 	}
-	t.Service = pushdapi.FleetService(nodes)
+	t.Service, t.Logins = pushdapi.FleetService(nodes), pushdapi.FleetLogins(nodes)
 	for _, n := range nodes {
 		if t.Service != nil && n.Service == nil { // up to release 0.5.0
 			t.Service.Users += n.Users

@@ -53,7 +53,7 @@ func (n *Node) sample(ctx context.Context, s *figures.Sample) {
 	}
 	s.ExhaustedQuota = n.quota.Exhausted()
 	n.journal.AddCrashes(&s.Stats)
-	s.MemoryLimit = n.memory.Read()
+	s.MemoryLimit, s.GroupsMax = n.memory.Read(), n.knobs.router.GroupsMax.Get()
 	s.Links = n.member.Links()
 	s.Delay = n.publish.Transit.Delay()
 	if n.fleet != nil {

@@ -21,7 +21,7 @@ import (
 // node lists the figures of the node itself; what people look at first stands
 // first.
 func node() []Figure {
-	loops := slices.Concat(conns(), messages(), addedTotals(), measure(), queues(), times(), handshakes())
+	loops := slices.Concat(conns(), messages(), addedTotals(), measure(), queues(), times(), handshakes(), logins())
 	for i := range loops {
 		loops[i].ofLoops = true
 	}

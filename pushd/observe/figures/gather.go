@@ -10,6 +10,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/hist"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/broker"
+	"github.com/pushfleet/pushfleet/pushd/gateway/admission"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
@@ -32,6 +33,7 @@ type Loops struct {
 	// Owned by who gathers.
 	shaken    counterRate // TLS handshakes
 	guards    guardRates
+	logins    loginMeter
 	service   serviceMeter
 	overflows listenOverflows
 	netstat   []byte    // a buffer
@@ -68,6 +70,7 @@ func (l *Loops) Gather(ctx context.Context, s *Sample) {
 		level         decay.Sum
 		listenDrops   uint64
 		served        serviceSum
+		logins        admission.Backlog
 	)
 	all, ended := l.ask(ctx)
 	s.ended = ended
@@ -83,6 +86,7 @@ func (l *Loops) Gather(ctx context.Context, s *Sample) {
 		s.Delays.Merge(&a.Latency)
 		s.Turns.Merge(&a.Turns)
 		s.Handshakes.Add(&a.TLS)
+		logins.Add(a.Logins)
 		level.Add(&a.Windows, now, uint32(min(a.Totals.Queued, math.MaxUint32)))
 		addRates(&s.Stats, &a.Rates, now)
 		s.Memory.SlabBytes += a.SlabBytes + a.BufferBytes
@@ -104,6 +108,7 @@ func (l *Loops) Gather(ctx context.Context, s *Sample) {
 	l.service.fill(s, &served, l.Shared, now)
 	l.total(s, &t, &published)
 	l.tls(s, now)
+	s.Logins = l.logins.update(s.Mono, logins)
 	l.guards.update(s, now)
 	l.backlog(s)
 	counts := l.Shared.Router.Counts()

@@ -1,0 +1,31 @@
+package health
+
+import (
+	"fmt"
+	"math"
+
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/units"
+)
+
+const problemLoginsWaiting = "logins_waiting"
+
+// hasLoginBacklog ignores a short queue that moves quickly.
+func hasLoginBacklog(s *pushdapi.Stats) bool {
+	const crowd = 100
+	l := s.Logins
+	return l.Waiting() >= crowd && max(l.ExpectedSeconds, l.OldestSeconds) >= LatencyMax.Seconds()
+}
+
+func loginsWaiting(s, _ *pushdapi.Stats) string {
+	if !hasLoginBacklog(s) {
+		return ""
+	}
+	return describeLogins(s.Logins)
+}
+
+func describeLogins(l *pushdapi.Logins) string {
+	return fmt.Sprintf("%s users are waiting to log in", units.Count(l.Waiting())) +
+		when(l.Rate > 0, ", which should take about %s at %s", units.Seconds(math.Ceil(l.ExpectedSeconds)), units.Rate(l.Rate)) +
+		"; connected users come first, so add CPU or nodes if this is too slow"
+}
