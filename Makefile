@@ -149,6 +149,10 @@ bench: build ## Go benchmarks, then 200,000 connections to one node
 	$(GO) test -tags integration -run '^$$' -bench . -benchmem ./...
 	scripts/bench/conns.sh 200000
 
+bench-users: build ## the main benchmark: realistic users on three hosts, as root; USERS=--help lists the options
+	$(GO) test -trimpath -c -o bin/bench.test ./pushctl/bench
+	scripts/bench/users.py $(USERS)
+
 bench-million: build ## a million connections to one node, with a heartbeat every PING_SECONDS (120)
 	PING_SECONDS=$(or $(PING_SECONDS),120) scripts/bench/conns.sh 1000000
 

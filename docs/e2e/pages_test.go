@@ -139,6 +139,7 @@ var notRun = map[string]string{
 	"export CLASSPATH=":       "needs Java libraries; examples/e2e compiles and runs the demo",
 	"make js":                 "builds the npm package, as scripts/test.sh does",
 	"make build && BIN=":      "is a benchmark",
+	"make bench-users":        "is a benchmark",
 	"make bench-peers":        "is a benchmark",
 }
 

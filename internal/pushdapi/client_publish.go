@@ -72,6 +72,11 @@ func (c *Client) PublishStrict(ctx context.Context, onResult func(PublishResult)
 	return c.publish(ctx, url.Values{"results": {"refused"}}, onResult)
 }
 
+// PublishBatch publishes lines in one request, on a connection that stays open, and returns the counts.
+func (c *Client) PublishBatch(ctx context.Context, lines []byte) (PublishResult, error) {
+	return c.publishStream(ctx, nil, bytes.NewReader(lines), nil)
+}
+
 func (c *Client) publish(ctx context.Context, q url.Values, onResult func(PublishResult)) *Publisher {
 	r, w := io.Pipe()
 	p := &Publisher{w: bufio.NewWriterSize(w, 64<<10), pipe: w, done: make(chan struct{})}

@@ -1,6 +1,7 @@
 package swarm
 
 import (
+	"net/netip"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -26,7 +27,7 @@ func (w *worker) dial(slot uint32) {
 	c.gen++
 	window := w.choose(slot, c)
 	c.since = w.clock.Now()
-	fd, err := w.connect(i, window)
+	fd, err := w.connect(i, w.target(slot), window)
 	if err != nil {
 		w.fail(slot, c, "dial: "+err.Error())
 		return
@@ -38,7 +39,7 @@ func (w *worker) dial(slot uint32) {
 	}
 	c.fd, c.state = int32(fd), connDialing
 	w.counts.Connecting++
-	w.timers.push(timer{due: w.now + int64(handshakeTimeout), slot: slot, gen: c.gen, kind: timerHandshake})
+	w.timers.push(timer{due: w.now + int64(w.swarm.opts.HandshakeTimeout), slot: slot, gen: c.gen, kind: timerHandshake})
 }
 
 // choose says what a connection will be, and how many bytes its kernel may
@@ -66,8 +67,15 @@ func (w *worker) choose(slot uint32, c *record) (window int) {
 	return 0
 }
 
+func (w *worker) target(slot uint32) netip.AddrPort {
+	if r := w.requests[slot]; r != nil && r.Target.IsValid() {
+		return r.Target
+	}
+	return w.swarm.opts.Target
+}
+
 // connect makes the socket of connection i and starts its TCP handshake.
-func (w *worker) connect(i, window int) (fd int, err error) {
+func (w *worker) connect(i int, t netip.AddrPort, window int) (fd int, err error) {
 	fd, err = unix.Socket(unix.AF_INET, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return -1, err
@@ -88,7 +96,6 @@ func (w *worker) connect(i, window int) (fd int, err error) {
 	if err = w.bind(fd, i); err != nil {
 		return -1, err
 	}
-	t := w.swarm.opts.Target
 	err = unix.Connect(fd, &unix.SockaddrInet4{Port: int(t.Port()), Addr: t.Addr().Unmap().As4()})
 	if err == unix.EINPROGRESS {
 		err = nil

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"net/netip"
 	"net/url"
 	"strconv"
 	"time"
@@ -14,16 +15,19 @@ import (
 
 // Request is a connection that a manual swarm is asked to open.
 type Request struct {
-	Users   []string      // at least one, unless there is a Token
-	Groups  []string      // left out if there is a Token: it names them
-	Token   string        // JWT
-	Proto   push.Proto    // none: stream
-	Poll    time.Duration // wait of a long poll; 0: 25 s
-	Query   string        // put behind the request's query, for example "resume=1"
-	Last    bool          // go on behind the last position seen on a connection of this number
-	Window  int           // bytes that the kernel may hold unread; 0: as it likes
-	Deflate bool          // offer permessage-deflate on a WebSocket
-	Held    bool          // hold it from the start, see Swarm.Hold
+	Target  netip.AddrPort // zero: Options.Target
+	Path    string         // of another server's protocol, which gets no query; empty: /connect
+	Browser bool           // offer the subprotocol push.v1, so that a refusal arrives as a frame
+	Users   []string       // at least one, unless there is a Token
+	Groups  []string       // left out if there is a Token: it names them
+	Token   string         // JWT
+	Proto   push.Proto     // none: stream
+	Poll    time.Duration  // wait of a long poll; 0: 25 s
+	Query   string         // put behind the request's query, for example "resume=1"
+	Last    bool           // go on behind the last position seen on a connection of this number
+	Window  int            // bytes that the kernel may hold unread; 0: as it likes
+	Deflate bool           // offer permessage-deflate on a WebSocket
+	Held    bool           // hold it from the start, see Swarm.Hold
 }
 
 // requestMax bounds what Request makes of a request head, in bytes; servers
@@ -38,7 +42,7 @@ var errNotManual = errors.New("this swarm opens its connections automatically; c
 // Hooks.Closed or Hooks.Failed, exactly once, after which the number is free.
 // It is not tried again.
 func (s *Swarm) Dial(conn int, r Request) error {
-	if len(r.Users) == 0 && r.Token == "" {
+	if len(r.Users) == 0 && r.Token == "" && r.Path == "" {
 		return fmt.Errorf("connection %d: a request needs a user or a token", conn)
 	}
 	if n := len(r.appendQuery(nil)); n > requestMax {
@@ -121,9 +125,14 @@ func (w *worker) queueDial(slot uint32, c *record, r *Request) {
 }
 
 // dialQueued dials what waits, as many as may be unfinished at a time. What is
-// left has its turn when one of them is.
+// left has its turn when one of them is. Open connections are read between batches.
 func (w *worker) dialQueued() {
-	for !w.dials.empty() && w.counts.Connecting < int64(w.swarm.opts.HandshakesMax) {
+	const batch = 256
+	for n := 0; !w.dials.empty() && w.counts.Connecting < int64(w.swarm.opts.HandshakesMax); n++ {
+		if n == batch {
+			w.poll.Wake()
+			return
+		}
 		slot := w.dials.take()
 		c := &w.conns[slot]
 		c.flags &^= flagQueued

@@ -32,16 +32,23 @@ func (w *worker) ask(slot uint32, c *record) bool {
 }
 
 func (w *worker) appendRequest(b []byte, slot uint32, c *record) []byte {
-	b = append(b, "GET /connect?"...)
-	b = w.appendQuery(b, slot, c)
+	r := w.requests[slot]
+	if r != nil && r.Path != "" {
+		b = append(append(b, "GET "...), r.Path...)
+	} else {
+		b = w.appendQuery(append(b, "GET /connect?"...), slot, c)
+	}
 	b = append(b, " HTTP/1.1\r\nHost: "...)
-	b = w.swarm.opts.Target.AppendTo(b)
+	b = w.target(slot).AppendTo(b)
 	switch c.proto {
 	case push.ProtoWS:
 		b = append(b, "\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Version: 13\r\n"+
 			"Sec-WebSocket-Key: "...)
 		b = append(b, w.wsKey...)
-		if r := w.requests[slot]; r != nil && r.Deflate {
+		if r != nil && r.Browser {
+			b = append(b, "\r\nSec-WebSocket-Protocol: push.v1"...)
+		}
+		if r != nil && r.Deflate {
 			c.flags |= flagDeflate
 			b = append(b, "\r\nSec-WebSocket-Extensions: permessage-deflate; server_no_context_takeover"...)
 		}

@@ -43,19 +43,19 @@ type Options struct {
 	Unshare bool // one locked thread and descriptor table per worker
 	FDsMax  int  // descriptors a table may hold; 0: RLIMIT_NOFILE
 
-	HandshakesMax int           // unfinished at a time and worker; 0: 256
-	Reconnect     bool          // come back after the server closed, as its close code asks
-	TriesMax      int           // attempts in a row before a connection is given up; 0: 8
-	SlowBytes     int           // bytes per second that a Slow reader takes; 0: 200
-	ChurnMean     time.Duration // mean life of a Churn connection; 0: 10 s
+	HandshakesMax    int           // unfinished at a time and worker; 0: 256
+	HandshakeTimeout time.Duration // 0: 10 s
+	Reconnect        bool          // come back after the server closed, as its close code asks
+	TriesMax         int           // attempts in a row before a connection is given up; 0: 8
+	SlowBytes        int           // bytes per second that a Slow reader takes; 0: 200
+	ChurnMean        time.Duration // mean life of a Churn connection; 0: 10 s
 
 	Hooks Hooks
 }
 
 const (
-	handshakeTimeout = 10 * time.Second
-	pollWait         = 25 * time.Second // asked for in a long poll
-	messageMax       = 64 << 10         // bytes of one message given to Hooks
+	pollWait   = 25 * time.Second // asked for in a long poll
+	messageMax = 64 << 10         // bytes of one message given to Hooks
 )
 
 // ConnsMax bounds Options.Conns: a connection's number must fit its event data.
@@ -74,6 +74,7 @@ type Hooks struct {
 func (o *Options) defaults() {
 	def(&o.Rate, 5000)
 	def(&o.HandshakesMax, 256)
+	def(&o.HandshakeTimeout, 10*time.Second)
 	def(&o.TriesMax, 8)
 	if o.Manual {
 		o.TriesMax, o.Reconnect = 1, false

@@ -78,13 +78,15 @@ func (r *Report) charts() (out []chart.Chart) {
 		line("received", 1, func(s *Sample) float64 { return s.Received }), line("sent", 1, func(s *Sample) float64 { return s.Sent })}})
 	add(chart.Chart{Title: "connections", Lines: []chart.Line{
 		line("open", 1, func(s *Sample) float64 { return float64(s.Open) }), line("closed so far", 1, func(s *Sample) float64 { return float64(s.Closed) })}})
+	add(chart.Chart{Title: "attempts to log in, 1/s", Lines: []chart.Line{line("logged in", 1, func(s *Sample) float64 { return s.Logins }),
+		line("refused", 1, func(s *Sample) float64 { return s.Refusals }), line("timed out", 1, func(s *Sample) float64 { return s.Timeouts })}})
 	add(chart.Chart{Title: "queued on the node, messages", Lines: []chart.Line{line("queued", 1, func(s *Sample) float64 {
 		if !s.NodeAsked {
 			return math.NaN()
 		}
 		return float64(s.Queued)
 	})}})
-	add(chart.Chart{Title: "node memory (PSS), MB", Lines: []chart.Line{line("memory", 1e-6, func(s *Sample) float64 { return known(float64(s.NodePSS)) })}})
+	add(chart.Chart{Title: "node memory, MB", Lines: []chart.Line{line("memory", 1e-6, func(s *Sample) float64 { return known(float64(s.NodePSS)) })}})
 	add(chart.Chart{Title: "node CPU, cores", Lines: []chart.Line{line("cpu", 1, func(s *Sample) float64 { return known(s.NodeCPU) })}})
 	return out
 }

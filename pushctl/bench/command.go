@@ -20,13 +20,13 @@ func Bench(e *app.Env) *cli.Command { return withPeers(e, peers{}) }
 
 func withPeers(e *app.Env, p peers) *cli.Command {
 	return &cli.Command{
-		Name: "bench", Category: "experiment", Usage: "load-test the node on this machine",
+		Name: "bench", Category: "experiment", Usage: "load-test a node or a test fleet",
 		UsageText: "pushctl bench COMMAND [FLAG]…",
-		Description: `Latency is measured from the time at which a message was scheduled to be sent. The results therefore include any delay caused by a stall of the node or the load generator. If a run is invalid, the command says so and exits with status 1. The target node must have a loopback address. Ctrl-C ends a run early and still prints the report.
+		Description: `Latency is measured from the time at which a message was scheduled to be sent. The results therefore include any delay caused by a stall of the node or the load generator. If a run is invalid, the command says so and exits with status 1. Except with "users", the target node must have a loopback address. Ctrl-C ends a run early and still prints the report.
 
   pushctl bench soak --conns 10000 --rate 1000/s --for 60s`,
 		Subcommands: []*cli.Command{
-			benchFlood(e), benchMsggen(e), benchSoak(e), benchBroadcast(e), benchKeeper(e, p), benchFloor(e, p), benchCompare(e), benchDemo(e),
+			benchUsers(e, p), benchFlood(e), benchMsggen(e), benchSoak(e), benchBroadcast(e), benchKeeper(e, p), benchFloor(e, p), benchCompare(e), benchDemo(e),
 		},
 	}
 }

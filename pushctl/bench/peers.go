@@ -25,11 +25,13 @@ type Floor struct {
 }
 
 // peers are what a node and keepers are compared with: a server that does
-// nothing else, and etcd. They are the project's own means and lie with the tests
+// nothing else, etcd and Centrifugo. They are the project's own means and lie with the tests
 // of this package, not in the operator's tool.
 type peers struct {
 	floor func(context.Context, *Out, *Target, Floor) (*Report, error)
 	etcd  func(urls []string) crowd
+	// gateway aims the users at Centrifugo.
+	gateway func(*cli.Context, *Users) error
 }
 
 // asPeers makes the test program of this package obey a command line.

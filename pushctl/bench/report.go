@@ -15,7 +15,7 @@ import (
 
 // Report is what a run found. Times are in seconds, sizes in bytes.
 type Report struct {
-	Kind    string    `json:"kind"` // flood, msggen, soak, broadcast, floor
+	Kind    string    `json:"kind"` // users, flood, msggen, soak, broadcast, floor
 	At      time.Time `json:"at"`   // begin
 	Title   string    `json:"title"`
 	Node    string    `json:"node,omitempty"`
@@ -67,6 +67,10 @@ type Sample struct {
 	NodePSS   int64   `json:"node_pss"`   // bytes
 	NodeCPU   float64 `json:"node_cpu"`   // cores
 	NodeAsked bool    `json:"node_asked"` // the node answered; else its figures are missing
+
+	Logins   float64 `json:"logins,omitempty"`
+	Refusals float64 `json:"refusals,omitempty"`
+	Timeouts float64 `json:"timeouts,omitempty"`
 }
 
 // PublishedSum is Published for a report.

@@ -32,7 +32,7 @@ func TestMain(m *testing.M) {
 		os.Exit(1)
 	}
 	if os.Getenv(asPeers) != "" {
-		own := peers{floor: runFloor, etcd: newEtcdCrowd}
+		own := peers{floor: runFloor, etcd: newEtcdCrowd, gateway: findCentrifugo}
 		os.Exit(app.Run(os.Args[1:], app.Host(), func(e *app.Env) *cli.Command { return withPeers(e, own) }))
 	}
 	goleak.VerifyTestMain(m)

@@ -53,7 +53,7 @@ func Token(e *app.Env) *cli.Command {
 					return err
 				}
 			}
-			method, key, err := readKey(file)
+			method, key, err := ReadKey(file)
 			if err != nil {
 				return err
 			}
@@ -148,8 +148,8 @@ func secretOfNode(ctx context.Context, o *app.Options, claims jwt.MapClaims) (fi
 	}
 }
 
-// readKey reads a private key in PEM, or a shared secret.
-func readKey(file string) (jwt.SigningMethod, any, error) {
+// ReadKey reads a private key in PEM, or a shared secret.
+func ReadKey(file string) (jwt.SigningMethod, any, error) {
 	data, err := textfile.ReadRaw(file)
 	if err != nil {
 		return nil, nil, fmt.Errorf("key: %w", err)

@@ -34,6 +34,10 @@ class Group:
     def enter(self):
         move({self.cpu, self.memory})
 
+    def share_equally(self):
+        """Gives up the precedence, for servers that share the machine with their clients."""
+        (self.cpu / ("cpu.weight" if UNIFIED else "cpu.shares")).write_text("100" if UNIFIED else "1024")
+
     def limit(self, cores):
         if UNIFIED:
             (self.cpu / "cpu.max").write_text("%d %d" % (cores * PERIOD, PERIOD))

@@ -1,0 +1,287 @@
+#!/usr/bin/env python3
+"""The main benchmark. It sets up three hosts with "pushctl init" and "pushctl join", each in a network namespace and
+a control group, and runs "pushctl bench users" on them. After the steady phase, it kills and restarts a node, limits
+each node to twice its steady CPU time, and cuts half of the connections. It needs root.
+
+It prints a table in Markdown, and writes each run's report and plots to --out. A server is a folder with pushd, keeper
+and pushctl, or "centrifugo", which needs centrifugo and redis-server on the PATH. The servers take turns in each round.
+
+  scripts/bench/users.py                                    90,000 users for ten minutes
+  scripts/bench/users.py --tls --users 30000 --for 2m
+  scripts/bench/users.py --no-stored --rounds 3 bin /tmp/old centrifugo
+  scripts/bench/users.py --users 300000 --traffic 33% --heartbeat 120 --steps upgrade,drain,kill
+  scripts/bench/users.py --overload                         logins at ten times the rate that the nodes can serve
+"""
+import argparse, json, os, re, statistics, subprocess, sys, tempfile, threading, time
+from contextlib import ExitStack
+from pathlib import Path
+from typing import Any, Callable
+
+sys.dont_write_bytecode = True
+root = Path(__file__).resolve().parents[2]
+sys.path.insert(0, str(root / "scripts/bench/peers"))
+from confine import Group, preferred
+from prepare import isolate
+
+NET, SOURCES = "10.77.0.", "10.78.0.0/16"
+OVERLOAD_CORES = 0.12  # of each node, so that the clients can offer ten times its peak
+Figures = dict[str, float]
+
+
+def run(*command: object, **more: Any) -> str:
+    done = subprocess.run([str(word) for word in command], capture_output=True, text=True, **more)
+    if done.returncode:
+        raise RuntimeError("%s failed: %s" % (" ".join(map(str, command)), done.stderr))
+    return str(done.stdout)
+
+
+def wait(what: str, command: Callable[[], Any]) -> None:
+    end = time.monotonic() + 180
+    while True:
+        try:
+            if command():
+                return
+        except RuntimeError:
+            pass
+        if time.monotonic() > end:
+            raise RuntimeError("gave up waiting for " + what)
+        time.sleep(0.5)
+
+
+def pids(group: Group) -> list[int]:
+    return [int(pid) for pid in (group.cpu / "cgroup.procs").read_text().split()]
+
+
+def kill(group: Group) -> None:
+    def empty() -> bool:
+        subprocess.run(["kill", "-9", *map(str, pids(group))], capture_output=True)
+        return not pids(group)
+    wait("the end of a server", empty)
+
+
+class Host:
+    """A network namespace on the bridge. Its group holds the measured server, and no keeper."""
+
+    def __init__(self, number: int, folder: Path, cleanup: ExitStack) -> None:
+        self.name, self.address, self.folder = "gw-%d" % number, NET + str(number), folder / ("gw-%d" % number)
+        self.folder.mkdir()
+        self.group, self.others = Group(self.name), Group(self.name + "-others")
+        for group in self.group, self.others:
+            cleanup.callback(group.remove)
+            cleanup.callback(kill, group)
+            group.share_equally()
+        holder = subprocess.Popen(["unshare", "-n", "sh", "-c", "echo; exec sleep infinity"], stdout=subprocess.PIPE, preexec_fn=self.others.enter)
+        assert holder.stdout and holder.stdout.readline()
+        self.enter = ["nsenter", "-n", "-t", str(holder.pid)]
+        run("ip", "link", "add", self.name, "master", "fleet", "up", "type", "veth", "peer", "eth0", "netns", holder.pid)
+        cleanup.callback(run, "ip", "link", "delete", self.name)
+        run(*self.enter, "ip", "-batch", "-", input="link set lo up\nlink set eth0 up\naddress add %s/24 dev eth0\n"
+            "route add %s via %s254\n" % (self.address, SOURCES, NET))
+
+    def start(self, group: Group, *command: object) -> None:
+        with (self.folder / "log").open("a") as log:
+            subprocess.Popen([*self.enter, *map(str, command)], stdout=log, stderr=log, preexec_fn=group.enter)
+
+
+class Pushfleet:
+    def __init__(self, options: argparse.Namespace, programs: Path, folder: Path, cleanup: ExitStack) -> None:
+        self.programs, self.hosts = programs, [Host(n, folder, cleanup) for n in (1, 2, 3)]
+        self.measured = [host.group for host in self.hosts]
+        self.environment = dict(os.environ, HOME=str(folder), XDG_CONFIG_HOME=str(folder))
+        self.bench = [root / "bin/pushctl", "bench", "users", "--test-fleet"]
+        # After a failure, two nodes hold all users.
+        self.flags = ["--unshare-files", "--loops", 1 + options.users // 2 // (descriptors() - 2000)] if options.users // 2 > descriptors() - 2000 else []
+        tokens: list[str] = []
+        for host in self.hosts:
+            setup = ["join", tokens.pop(0)] if tokens else ["init", "--auth-jwt-keys", folder / "public.pem"]
+            output = run(*host.enter, programs / "pushctl", *setup, "--root", host.folder, "--name", host.name, "--address", host.address, env=self.environment)
+            tokens += re.findall(r"pf1\.host\.\S+", output)
+            host.start(host.others, programs / "keeper", "--config", host.folder / "etc/keeper/keeper.toml")
+            self.start(host)
+            wait(host.name, lambda name=host.name: name in self.pushctl("nodes"))  # type: ignore[misc]
+        wait("three replicas", lambda: len(re.findall(r'"in_sync": ?true', self.pushctl("stats", "-o", "json"))) >= 3)
+        if options.tls:
+            self.pushctl("config", "set", "certificates", folder / "cert.pem", folder / "key.pem", "--plan", "all", "--soak", "0s")
+            self.pushctl("config", "set", "settings", "-", "--merge", "--plan", "all", "--soak", "0s", input='listen_tls = [":443"]')
+        if options.heartbeat:
+            self.pushctl("knob", "set", "heartbeat.ws.timeout", "%ds" % (3 * options.heartbeat))
+            self.pushctl("knob", "set", "heartbeat.ws.interval", "%ds" % options.heartbeat)
+        wait("a healthy fleet", lambda: self.pushctl("status"))
+
+    def pushctl(self, *arguments: object, **more: Any) -> str:
+        return run(self.programs / "pushctl", *arguments, env=self.environment, **more)
+
+    def start(self, host: Host) -> None:
+        host.start(host.group, self.programs / "pushd", "--config", host.folder / "etc/pushd/pushd.toml", *self.flags)
+
+    def upgrade(self) -> None:
+        self.pushctl("upgrade", self.hosts[1].name)
+
+    def drain(self) -> None:
+        self.pushctl("drain", self.hosts[1].name)
+        self.pushctl("undrain", self.hosts[1].name)
+
+
+class Centrifugo:
+    """Has more than three nodes if the descriptor limit requires it."""
+
+    def __init__(self, options: argparse.Namespace, folder: Path, cleanup: ExitStack) -> None:
+        self.hosts = [Host(1 + n, folder, cleanup) for n in range(max(3, 2 + options.users // (descriptors() - 1000)))]
+        redis = Host(100, folder, cleanup)
+        redis.start(redis.group, "redis-server", "--bind", redis.address, "--protected-mode", "no", "--save", "")
+        wait("Redis", lambda: run("redis-cli", "-h", redis.address, "ping"))
+        self.measured = [host.group for host in [*self.hosts, redis]]
+        self.config = folder / "centrifugo.json"
+        self.config.write_text(json.dumps({
+            "engine": {"type": "redis", "redis": {"address": redis.address + ":6379"}},
+            "client": {"token": {"ecdsa_public_key": (folder / "public.pem").read_text()}, "ping_interval": "%ds" % (options.heartbeat or 25)},
+            "channel": {"without_namespace": {"history_size": 32, "history_ttl": "60s", "force_recovery": True}},
+            "http_server": {"tls": {"enabled": options.tls, "cert_pem": str(folder / "cert.pem"), "key_pem": str(folder / "key.pem")}},
+            "http_api": {"insecure": True}, "health": {"enabled": True}, "usage_stats": {"disabled": True}, "log": {"level": "error"}}))
+        for host in self.hosts:
+            self.start(host)
+        for host in self.hosts:
+            wait("Centrifugo", lambda host=host: ":8000" in run(*host.enter, "ss", "-ltn"))  # type: ignore[misc]
+        self.environment = dict(os.environ, PUSHCTL_BENCH_PEERS="1", CENTRIFUGO_NODES=" ".join(host.address + ":8000" for host in self.hosts))
+        self.bench = [root / "bin/bench.test", "bench", "users", "--no-stored"]
+
+    def start(self, host: Host) -> None:
+        host.start(host.group, "centrifugo", "-c", self.config)
+
+
+def descriptors() -> int:
+    return os.sysconf("SC_OPEN_MAX")
+
+
+class Steps:
+    """Takes the steps that "pushctl bench users" asks for through a named pipe."""
+
+    def __init__(self, servers: Pushfleet | Centrifugo, folder: Path) -> None:
+        self.servers, self.pipe, self.steady_cores = servers, folder / "step", 0.0
+        os.mkfifo(self.pipe)
+        threading.Thread(target=self.serve, daemon=True).start()
+
+    def flags(self, names: list[str]) -> list[str]:
+        return [flag for name in names for flag in ("--step", "{0}=echo {0} $STEADY_CORES >{1} && grep -x done {1}".format(name, self.pipe))]
+
+    def serve(self) -> None:
+        while True:
+            name, cores = self.pipe.read_text().split()
+            self.steady_cores = float(cores)
+            try:
+                (getattr(self, name, None) or getattr(self.servers, name))()
+                self.pipe.write_text("done\n")
+            except (RuntimeError, AttributeError) as error:
+                print(error, file=sys.stderr)
+                self.pipe.write_text("failed\n")
+
+    def cut(self) -> None:
+        """Only prepares the cut, which the clients make."""
+        quota = max(0.02, 2 * self.steady_cores / len(self.servers.hosts))
+        print("each node gets %.2f cores" % quota, file=sys.stderr)
+        for host in self.servers.hosts:
+            host.group.limit(quota)
+
+    def kill(self) -> None:
+        host = self.servers.hosts[-1]
+        kill(host.group)
+        time.sleep(5)
+        self.servers.start(host)
+
+
+def measure(options: argparse.Namespace, server: str, report: Path, flags: list[object], cores: float = 0) -> Figures:
+    with ExitStack() as cleanup:
+        folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory()))
+        run(*"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -subj /CN=push.test "
+            "-addext subjectAltName=DNS:push.test -keyout key.pem -out cert.pem".split(), cwd=folder)
+        run(*"openssl pkey -in key.pem -pubout -out public.pem".split(), cwd=folder)
+        servers = Centrifugo(options, folder, cleanup) if server == "centrifugo" else Pushfleet(options, Path(server).resolve(), folder, cleanup)
+        print("== %s, with its files in %s" % (report.name, folder), file=sys.stderr)
+        for host in servers.hosts if cores else []:
+            host.group.limit(cores)
+        steps = [] if cores else Steps(servers, folder).flags(options.steps)
+        command = [*servers.bench, "--key", folder / "key.pem", "--source", "10.78.0.1", "--report", report, *steps, *flags]
+        command += [flag for group in servers.measured for flag in ("--cgroup", group.cpu)]
+        command += ["--tls"] * options.tls + ["--no-stored"] * options.no_stored
+        report.with_suffix(".json").unlink(missing_ok=True)
+        with preferred():  # real clients have processors of their own
+            clients = subprocess.Popen(list(map(str, command)), env=servers.environment, stdout=sys.stderr)
+            cleanup.callback(clients.kill)
+            status = clients.wait()
+        for host in servers.hosts:
+            (report.parent / ("%s-%s.log" % (report.name, host.name))).write_bytes((host.folder / "log").read_bytes())
+    result = json.loads(report.with_suffix(".json").read_text())
+    logins = [sample.get("logins", 0) for sample in result["samples"] if sample["phase"] == "arrive"]
+    return {"failed": status, "settled_rate": statistics.mean(logins[len(logins) // 2:])} | {figure["name"]: figure["value"] for figure in result["figures"]}
+
+
+def overload(options: argparse.Namespace, server: str, report: Path) -> Figures:
+    """Measures the peak with clients that wait for each other, and then offers ten times that rate for 30 s. The
+    second half of each run counts."""
+    def rate(name: str, *flags: object) -> float:
+        common = ["--traffic", 0, "--for", "0s", "--allow-invalid"]
+        return measure(options, server, report.with_name(report.name + "-" + name), [*common, *flags], OVERLOAD_CORES)["settled_rate"]
+    peak = rate("peak", "--users", 30000, "--ramp", "max", "--wait", "30s")
+    storm = ["--users", int(300 * peak), "--ramp", "%d/s" % (10 * peak), "--wait", "0s"]
+    return {"peak": peak, "overload_library": rate("library", *storm) / peak, "overload_simple": rate("simple", *storm, "--patience", "5s") / peak}
+
+
+ROWS = [("Memory per user, B", "memory_per_user", 1), ("CPU per login at the start, ms", "arrive_cpu_per_login", 1e3),
+        ("Cores in the steady state", "steady_cores", 1), ("p99 in the steady state, ms", "steady_latency_p99", 1e3)]
+ROWS += [("%s: %s" % (step, title), "%s_%s" % (step, name), scale) for step in ("upgrade", "drain", "kill", "cut") for title, name, scale in [
+    ("all back after, s", "recovery", 1), ("CPU per login, ms", "cpu_per_login", 1e3), ("p99 of connected users, ms", "latency_p99", 1e3),
+    ("attempts", "attempts", 1), ("timeouts", "timeouts", 1), ("gaps", "gaps", 1), ("memory afterwards, MB", "memory", 1e-6)]]
+ROWS += [("Deliveries", "deliveries", 1), ("Missed with a gap", "lost_with_gap", 1), ("Lost without a gap", "lost_without_gap", 1),
+         ("Stored messages lost", "lost_stored", 1), ("Peak of logins/s", "peak", 1),
+         ("At 10×, % of the peak", "overload_library", 100), ("The same, with a fixed timeout of 5 s", "overload_simple", 100)]
+
+
+def cell(values: list[float]) -> str:
+    def text(v: float) -> str:
+        return "{:,.0f}".format(v) if v >= 100 else "%.3g" % v
+    if not values:
+        return ""
+    return text(statistics.median(values)) + (" (%s-%s)" % (text(min(values)), text(max(values))) if len(values) > 1 else "")
+
+
+def main() -> None:
+    p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    p.add_argument("servers", nargs="*", default=[str(root / "bin")])
+    p.add_argument("--users", type=int, default=90000)
+    p.add_argument("--for", dest="length", default="10m", help="the length of the steady phase (10m)")
+    p.add_argument("--ramp", default="1500/s", help="the rate at which users arrive (1500/s)")
+    p.add_argument("--traffic", default="100%", help="the share of the usual messages to send")
+    p.add_argument("--heartbeat", type=int, help="the seconds between heartbeats, in place of the default")
+    p.add_argument("--steps", type=lambda text: [name for name in text.split(",") if name], default=["kill", "cut"], help="of upgrade, drain, kill and cut (kill,cut)")
+    p.add_argument("--tls", action="store_true", help="let the nodes terminate TLS")
+    p.add_argument("--no-stored", action="store_true", help="send no stored messages, which Centrifugo lacks")
+    p.add_argument("--overload", action="store_true", help="measure only logins, with %g cores for each node" % OVERLOAD_CORES)
+    p.add_argument("--rounds", type=int, default=1)
+    p.add_argument("--out", type=Path, default=root / "dist/users")
+    options = p.parse_args()
+    if unknown := set(options.steps) - {"upgrade", "drain", "kill", "cut"}:
+        p.error("unknown step: " + ", ".join(unknown))
+    isolate()
+    for name in "GOGC", "GOMEMLIMIT", "GOMAXPROCS":  # the servers run at their defaults
+        os.environ.pop(name, None)
+    run("ip", "-batch", "-", input="link add fleet up type bridge\naddress add %s254/24 dev fleet\nroute add local %s dev lo\n" % (NET, SOURCES))
+    options.out.mkdir(parents=True, exist_ok=True)
+    results: dict[str, list[Figures]] = {server: [] for server in options.servers}
+    load = ["--users", options.users, "--for", options.length, "--ramp", options.ramp, "--traffic", options.traffic]
+    for turn in range(options.rounds):
+        for server in options.servers[::-1 if turn % 2 else 1]:
+            report = options.out / ("%s-%d" % (re.sub(r"\W", "-", Path(server).resolve().name), turn + 1))
+            results[server].append(overload(options, server, report) if options.overload else measure(options, server, report, load))
+    print("| | %s |\n|---|%s" % (" | ".join(Path(server).name for server in results), "--:|" * len(results)))
+    for title, name, scale in ROWS:
+        cells = [cell([figures[name] * scale for figures in rounds if name in figures]) for rounds in results.values()]
+        if any(cells):
+            print("| %s | %s |" % (title, " | ".join(cells)))
+    sys.exit(any(figures.get("failed") for rounds in results.values() for figures in rounds))
+
+
+if __name__ == "__main__":
+    try:
+        main()
+    except RuntimeError as error:
+        sys.exit("users.py: %s" % error)
