@@ -13,10 +13,10 @@ import (
 	"github.com/pushfleet/pushfleet/internal/units"
 )
 
-// What one connection takes, measured with 950,000 idle ones (docs/benchmarks.md):
+// What one connection takes, measured with users who have tokens, rooms and messages (docs/benchmarks.md):
 // pushd's own memory, and the kernel's for the socket, in bytes.
 const (
-	ownBytes    = 272
+	ownBytes    = 3800
 	kernelBytes = 4700
 	// tlsBytes is what TLS 1.3 adds for an idle connection, and handshake the
 	// processor time of one with an ECDSA key.

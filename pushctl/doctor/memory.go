@@ -22,8 +22,8 @@ func memory(l *look, p plan) []Finding {
 	switch {
 	case p.bytes > free:
 		f.State = Stop
-		f.Why = fmt.Sprintf("a connection takes %d B in pushd and %s in the kernel, excluding queues: use a larger machine, or plan for at most %s connections",
-			p.each, units.Bytes(kernelBytes), count(free/(p.each+kernelBytes)))
+		f.Why = fmt.Sprintf("a connection takes about %s in pushd and %s in the kernel, excluding queues: use a larger machine, or plan for at most %s connections",
+			units.Bytes(p.each), units.Bytes(kernelBytes), count(free/(p.each+kernelBytes)))
 	case p.bytes > free/10*8:
 		f.State, f.Why = Warn, "less than 20 % of the memory is left for queued messages and other uses"
 	}
