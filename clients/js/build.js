@@ -23,7 +23,7 @@ const internal = [
 const core = await minify(readFileSync("dist/index.js", "utf8"), {
   module: true,
   ecma: 2022,
-  compress: { passes: 2, sequences: false, lhs_constants: false, hoist_funs: true, pure_getters: true, unsafe: true, unsafe_arrows: true },
+  compress: { passes: 2, if_return: false, sequences: false, lhs_constants: false, hoist_funs: true, pure_getters: true, unsafe: true, unsafe_arrows: true },
   mangle: { properties: { builtins: true, regex: new RegExp(`^(${internal.join("|")})$`) } },
   sourceMap: { content: readFileSync("dist/index.js.map", "utf8"), includeSources: true, url: "index.js.map" },
 });

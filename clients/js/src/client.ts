@@ -61,12 +61,12 @@ export class Client implements Connection {
   #opened = 0; // when, 0: not yet
   #quiet = false; // nothing heard since the timer of silence was set
   #pingMs = 0;
-  #refusal?: Frame; // why the node will close
+  #said = ""; // by the node, of why it will close
 
   #urls: string[] = []; // to try before its own address, the present one first
   #at = ""; // where the present attempt goes
   #until = 0; // when they are too old
-  #advice?: number; // how long to wait if this line breaks
+  #advice?: number; // how long to wait if this line breaks, or the node refuses it
 
   #pos: string; // of the newest frame
   #acked: string; // position up to which the node knows that messages were handled
@@ -239,7 +239,7 @@ export class Client implements Connection {
       this.#end({ reason: this.#options.token ? "no token" : "no cookie" });
       return false;
     }
-    if (/^\s*</.test(token)) throw new Error("the token function returned HTML: check the response of your token endpoint");
+    if (/^\s*</.test(token)) throw new Error("the token function returned HTML: check your token endpoint");
     const subject = subjectOf(token);
     this.#subject ??= subject;
     if (subject && subject !== this.#subject) {
@@ -253,12 +253,9 @@ export class Client implements Connection {
   #open(signal: AbortSignal): void {
     const on: Events = {
       frame: frame => { if (!signal.aborted) this.#frame(frame); },
-      end: (code, reason, pause) => {
-        const said = this.#refusal;
-        if (!signal.aborted) this.#lost(code, said ? `${said.code}: ${said.message}` : reason, said?.retry_ms ?? pause);
-      },
+      end: (code, reason, pause) => { if (!signal.aborted) this.#lost(code, this.#said || reason, this.#said ? this.#advice : pause); },
     };
-    this.#refusal = undefined;
+    this.#said = "";
     this.#byRequest = !this.#socket || this.#shut > (this.#blocked ? 0 : 1);
     if (Date.now() > this.#until) this.#urls = [];
     this.#at = this.#urls[0] ?? this.#home;
@@ -329,17 +326,18 @@ export class Client implements Connection {
     this.#stop(Timer.answer);
     this.#pos = frame.pos ?? this.#pos;
     this.#pingMs = frame.ping_ms ?? this.#pingMs;
+    if (!this.#opened) this.#advice = frame.retry_ms; // of a hello or a refusal
     if (frame.ref) this.#answers.get(frame.ref)?.(frame);
     else if (frame.type === "drain") this.#steer(frame);
     else if (frame.type === "close") this.#lost(Number(frame.code), String(frame.reason));
-    else if (frame.type === "error" && !this.#opened) this.#refusal = frame;
+    else if (frame.type === "error" && !this.#opened) this.#said = `${frame.code}: ${frame.message}`;
     else if (frame.type === "error") this.#report(frame);
     else this.#groups.receive(frame);
     if (frame.type === "hello") this.#hello(frame);
     else if (frame.ping_ms) this.#listen();
   }
 
-  #hello({ ping_ms, ttl_ms, retry_ms, pos, subscribed, refused }: Frame): void {
+  #hello({ ping_ms, ttl_ms, pos, subscribed, refused }: Frame): void {
     if (this.#byRequest && this.#socket && !this.#blocked) {
       this.#blocked = true; // unless the next WebSocket opens
       this.#shut = 0;
@@ -354,7 +352,6 @@ export class Client implements Connection {
       return;
     }
     this.#opened = Date.now();
-    this.#advice = retry_ms;
     this.#stop(Timer.attempt);
     this.#blocked &&= this.#byRequest;
     this.#polled = this.#byRequest && this.#buffered;
