@@ -1,5 +1,5 @@
-// Command keeper keeps the knobs of a fleet, alone or with others. See
-// README.md.
+// Command keeper keeps the knobs of a fleet, alone or with others. docs/internals/keepers.md
+// describes its parts.
 package main
 
 import (

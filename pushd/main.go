@@ -1,4 +1,4 @@
-// Command pushd is a push gateway node. See README.md.
+// Command pushd is a push gateway node. docs/architecture.md describes its parts.
 package main
 
 import (
