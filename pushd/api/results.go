@@ -212,7 +212,7 @@ func refused(line uint64, why error) pushdapi.PublishResult {
 // appendResult appends the line of a result. It writes the usual results itself, because encoding/json costs more
 // than publishing a message.
 func appendResult(dst []byte, r pushdapi.PublishResult) []byte {
-	if r.Code != "" || r.Error != "" || r.Dropped != nil || r.Stored|r.Seq|r.Kept|r.Pending != 0 || strings.ContainsFunc(r.ID, needsEscape) {
+	if r.Code != "" || r.Error != "" || r.Dropped != nil || r.Isolated || r.Stored|r.Seq|r.Kept|r.Pending != 0 || strings.ContainsFunc(r.ID, needsEscape) {
 		b, err := json.Marshal(r)
 		if err != nil { // its fields are plain
 			panic(err)
