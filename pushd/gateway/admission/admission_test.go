@@ -25,7 +25,7 @@ type outcome struct {
 }
 
 func (s storm) run() (o outcome) {
-	var l Loop
+	l := Loop{Requests: Queue{Books: s.obey}}
 	q := &l.Requests
 	var since []int64 // by slot
 	returning, expiring := map[int64]int{}, map[int64][]uint32{}
@@ -78,6 +78,10 @@ func TestOverloadDoesNotCollapse(t *testing.T) {
 			if o.useful < 29_900 {
 				t.Errorf("%g times the load, and clients that leave after %v: %+v", times, timeout, o)
 			}
+			o = storm{arrivals: func(int64) int { return int(times + dice.Float64()) }, timeout: timeout, length: time.Minute, obey: true}.run()
+			if o.useful < 29_900 {
+				t.Errorf("%g times the load, and clients that return, but leave after %v: %+v", times, timeout, o)
+			}
 		}
 	}
 }
@@ -97,10 +101,10 @@ func TestBurstsAndStallsRefuseNobody(t *testing.T) {
 func TestRefusedClientsReturnWhenThereIsTime(t *testing.T) {
 	const clients = 30_000
 	o := storm{arrivals: burst(clients), obey: true, timeout: 10 * time.Second, length: time.Minute}.run()
-	if o.served != clients || o.timedOut > 0 || o.lastAt > 33*time.Second || o.refused > clients*5/4 {
+	if o.served != clients || o.timedOut > 0 || o.lastAt > 33*time.Second || o.refused > clients*11/10 {
 		t.Errorf("30 s of work: %+v", o)
 	}
-	if b := o.backlog; b.Waiting+b.Deferred < 25_000 || b.Waiting+b.Deferred > 27_000 || b.Rate < 950 || b.Rate > 1000*(1+refusalWeight) || b.Oldest > 2*time.Second {
+	if b := o.backlog; b.Waiting+b.Deferred < 25_000 || b.Waiting+b.Deferred > 27_000 || b.Rate < 950 || b.Rate > 1000*(1+refusalWeight) || b.Oldest > burstWaitMax {
 		t.Errorf("after 3 s, the backlog is %+v", b)
 	}
 }

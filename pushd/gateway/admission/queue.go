@@ -8,6 +8,9 @@ const (
 	// overloadWaitMax replaces burstWaitMax during an overload. A long queue would then only serve clients that are
 	// about to give up.
 	overloadWaitMax = time.Second
+	// bookingWaitMax is enough while every refused client gets a time to return, and none gives up. The longer queue
+	// absorbs the errors of those times, which saves second refusals.
+	bookingWaitMax = 3 * time.Second
 	// overloadHold is how long an overload outlasts its last evidence, so that it covers the retries.
 	overloadHold = 5 * time.Second
 	// crowd logins may always wait, so that a stall refuses nobody.
@@ -16,11 +19,15 @@ const (
 
 // Queue is the logins of one kind that wait on a loop, by the slots of their connections. The zero value is empty.
 type Queue struct {
+	// Books says that the caller gives each refused client the time from Defer.
+	Books bool
+
 	entries []entry           // oldest first, including those that have left
 	members map[uint32]member // by slot
 	tickets uint32
 
 	overloadedUntil int64
+	waitMax         time.Duration // until then
 	rate            rate
 	returns         returns
 }
@@ -82,7 +89,7 @@ func (q *Queue) Leave(slot uint32, now int64) (waited bool) {
 	}
 	delete(q.members, slot)
 	if q.Len() >= crowd && now-m.since > int64(overloadWaitMax) {
-		q.overloadedUntil = now + int64(overloadHold)
+		q.shorten(now, overloadWaitMax)
 	}
 	return true
 }
@@ -98,7 +105,7 @@ func (q *Queue) fits(logins int, now int64) bool {
 	q.rate.observe(now, 0)
 	waitMax := burstWaitMax
 	if q.Overloaded(now) {
-		waitMax = overloadWaitMax
+		waitMax = q.waitMax
 	}
 	return !q.rate.known || float64(logins) <= q.rate.perSecond*waitMax.Seconds()
 }
@@ -108,8 +115,24 @@ func (q *Queue) Refuses(now int64) bool {
 	if q.fits(q.Len()+1, now) {
 		return false
 	}
-	q.overloadedUntil = now + int64(overloadHold)
+	q.noteRefusal(now)
 	return true
+}
+
+func (q *Queue) noteRefusal(now int64) {
+	if q.Books {
+		q.shorten(now, bookingWaitMax)
+	} else {
+		q.shorten(now, overloadWaitMax)
+	}
+}
+
+// shorten begins or extends an overload, during which the limit of the wait only falls.
+func (q *Queue) shorten(now int64, waitMax time.Duration) {
+	if q.Overloaded(now) {
+		waitMax = min(waitMax, q.waitMax)
+	}
+	q.waitMax, q.overloadedUntil = waitMax, now+int64(overloadHold)
 }
 
 // PopExcess removes the newest login if it cannot be served in time. The caller must refuse it.
@@ -117,7 +140,7 @@ func (q *Queue) PopExcess(now int64) (slot uint32, ok bool) {
 	if q.fits(q.Len(), now) {
 		return 0, false
 	}
-	q.overloadedUntil = now + int64(overloadHold)
+	q.noteRefusal(now)
 	for {
 		last := q.entries[len(q.entries)-1]
 		q.entries = q.entries[:len(q.entries)-1]
@@ -132,7 +155,10 @@ func (q *Queue) PopExcess(now int64) (slot uint32, ok bool) {
 // booked is false: more clients want to log in than one storm can bring.
 func (q *Queue) Defer(now int64) (delay time.Duration, booked bool) {
 	q.rate.refused++
-	return q.returns.reserve(now, q.rate.capacity)
+	if delay, booked = q.returns.reserve(now, q.Len(), q.rate.capacity); !booked {
+		q.shorten(now, overloadWaitMax)
+	}
+	return delay, booked
 }
 
 func (q *Queue) backlog(now int64) Backlog {

@@ -12,7 +12,7 @@ import (
 const (
 	quotaPeriod = 100 * time.Millisecond // the default of control groups
 	quotaShare  = 0.9
-	quotaBurst  = 0.2 // of a period's quota
+	quotaBurst  = 0.5 // of a period's quota
 	// quotaReadEvery limits the system calls that read the CPU time.
 	quotaReadEvery = 500 * time.Microsecond
 )

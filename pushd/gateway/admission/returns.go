@@ -33,10 +33,10 @@ func (r *returns) advance(now int64) {
 
 // reserve books the first second in which the loop has time for another login. If there is none, the client returns at
 // a random time, and may be refused again.
-func (r *returns) reserve(now int64, perSecond float64) (delay time.Duration, booked bool) {
+func (r *returns) reserve(now int64, queued int, perSecond float64) (delay time.Duration, booked bool) {
 	r.advance(now)
 	capacity := int32(max(perSecond, returnRateMin) * overbooking)
-	ahead := int64(2) // the queue is full for the first second
+	ahead := min(max(2, int64(queued)/int64(capacity)), returnSeconds) // when the queue has nearly been served
 	for ahead < returnSeconds && *r.at(r.second + ahead) >= capacity {
 		ahead++
 	}
