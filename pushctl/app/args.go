@@ -215,8 +215,8 @@ func takesValue(f cli.Flag) bool {
 func unknownFlag(l *line, app *cli.App, arg string) error {
 	name, _, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 	names := flagNames(app.Flags)
-	for _, c := range l.path {
-		names = append(names, flagNames(c.Flags)...)
+	if len(l.path) > 0 {
+		names = append(names, flagNames(l.path[len(l.path)-1].Flags)...)
 	}
 	for _, c := range app.Commands {
 		for _, f := range flagNames(c.Flags) {
