@@ -103,6 +103,11 @@ func usersOf(c *cli.Context) (Users, error) {
 	case min(u.For, u.Wait, u.Patience) < 0:
 		return u, app.Usagef("--for, --wait and --patience cannot be negative")
 	}
+	if u.Report != "" {
+		if err := app.Writable(u.Report + ".json"); err != nil {
+			return u, err
+		}
+	}
 	taken := []string{"arrive", "steady", "check"}
 	for _, text := range c.StringSlice("step") {
 		name, command, _ := strings.Cut(text, "=")
@@ -110,7 +115,7 @@ func usersOf(c *cli.Context) (Users, error) {
 		case !regexp.MustCompile(`^[\w-]+$`).MatchString(name), command == "" && text != "cut":
 			return u, app.Usagef("--step %s: expected cut or NAME=COMMAND, as in 'upgrade=pushctl upgrade'", text)
 		case slices.Contains(taken, name):
-			return u, app.Usagef("--step %s: the run already has a phase with the name %s", text, name)
+			return u, app.Usagef("--step %s: the run already has a phase with the name %s: choose another name", text, name)
 		}
 		taken, u.Steps = append(taken, name), append(u.Steps, Step{name, command})
 	}
@@ -171,7 +176,8 @@ func findFleet(o *app.Options, c *cli.Context, u *Users) error {
 		case secure:
 			u.Swarm.TLS = &tls.Config{InsecureSkipVerify: true} // the certificate names the fleet's domain, and not this address
 		}
-		fleet.Listeners = append(fleet.Listeners, listener)
+		fleet.Listeners, u.Version = append(fleet.Listeners, listener), stats.Version
+		u.Nodes = append(u.Nodes, stats.Node)
 	}
 	u.Gateway, u.Swarm.Target = fleet, fleet.Listeners[0]
 	fleet.Sign, err = signer(c, claims)

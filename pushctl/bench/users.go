@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/health"
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushctl/bench/users"
 )
@@ -19,6 +20,9 @@ type Users struct {
 	Wait    time.Duration // for the users to arrive, or to return after a step
 	Cgroups []string      // folders whose processes are measured
 	Report  string
+
+	Nodes   []string // their names
+	Version string
 }
 
 // Step is a disturbance. After its command, if it has one, the step "cut" breaks half of the connections.
@@ -31,9 +35,9 @@ const aftermath = 10 * time.Second
 type usersRun struct {
 	*run
 	Users
-	crowd   *users.Crowd
-	servers processMeter
-	latest  reading
+	crowd           *users.Crowd
+	servers         processMeter
+	latest, printed reading
 }
 
 // reading is the state of both sides at one moment.
@@ -55,17 +59,18 @@ func RunUsers(ctx context.Context, out *Out, u Users) (*Report, error) {
 		return nil, fmt.Errorf("cannot open this many connections: %w", err)
 	}
 	plan := r.crowd.Plan()
-	r.report.Plan = &plan
+	r.report.Plan, r.report.Node, r.report.Version = &plan, health.Names(u.Nodes), u.Version
 	r.report.Title = fmt.Sprintf("%s on %s", units.Plural(int64(plan.Conns), "user"), units.Plural(int64(u.Gateway.Nodes()), "node"))
 	makeRoomForPublisher(plan.Workers)
 	out.linef("plan: %v", plan)
 	r.latest = r.read()
+	r.printed = r.latest
 	stop := r.crowd.Start(context.WithoutCancel(ctx))
 	if r.phases(ctx) {
 		r.checkDeliveries(ctx)
 	}
 	if ctx.Err() != nil {
-		r.report.Ended = "interrupted"
+		r.report.Ended = "interrupted, so the deliveries were not checked"
 	}
 	r.report.Seconds = r.latest.at.Sub(r.begin).Seconds()
 	if err := stop(); err != nil {
@@ -249,11 +254,20 @@ func (r *usersRun) tick(ctx context.Context) bool {
 		Sent: rate(now.Published - before.Published), Received: rate(now.Received - before.Received), P50: q.P50, P99: q.P99, P999: q.P999, Max: q.Max,
 		NodePSS: now.memory, NodeCPU: (now.cpu - before.cpu) / seconds,
 		Logins: rate(now.Logins - before.Logins), Refusals: rate(now.Refusals - before.Refusals), Timeouts: rate(now.Timeouts - before.Timeouts)}
-	if r.report.Samples = append(r.report.Samples, s); len(r.report.Samples)%5 == 1 {
-		r.out.linef("%s  %s  %s users  %s logins/s  %s messages/s  p99 %s", runSeconds(now.at.Sub(r.begin)), r.phase,
-			units.Count(s.Open), whole(s.Logins), whole(s.Received), span(s.P99))
+	if r.report.Samples = append(r.report.Samples, s); len(r.report.Samples)%5 == 0 {
+		r.printProgress()
 	}
 	return true
+}
+
+// printProgress covers the time since its last call.
+func (r *usersRun) printProgress() {
+	before, now := r.printed, r.latest
+	r.printed = now
+	seconds := now.at.Sub(before.at).Seconds()
+	now.Latency.Since(&before.Latency)
+	r.out.linef("%s  %s  %s users  %s logins/s  %s messages/s  p99 %s", runSeconds(now.at.Sub(r.begin)), r.phase, units.Count(now.Connected),
+		whole(float64(now.Logins-before.Logins)/seconds), whole(float64(now.Received-before.Received)/seconds), span(quantiles(&now.Latency).P99))
 }
 
 // describe adds the figures of the phase that has ended, and returns its use of CPU in cores. The CPU time of a login
