@@ -49,7 +49,7 @@ var advice = map[string]string{
 	"malformed":                 "the token is missing or is not a JWT: check the login service, and that the proxy forwards the query and the Authorization header",
 	"keys":                      "the nodes cannot fetch the signing keys: check the URL of the key set",
 	"certificate":               "client certificates are missing or not accepted: check them against the client CA",
-	"connect busy":              "users are waiting to log in, and were told when to return: add CPU or nodes if that takes too long",
+	"connect busy":              "more clients have arrived than the nodes could log in at once: add CPU or nodes if their return takes too long",
 	"connect cross_origin":      "the page's origin is not allowed: add it to the allowed origins",
 	"address":                   "one address has too many connections: check the conns.* knobs, and that the proxy passes on the clients' addresses",
 	"unknown_app":               "clients use an app key that no application has: compare the front end's key with the application's",
