@@ -79,7 +79,7 @@ func TestDamagedReplicasAreRebuiltFromTheOthers(t *testing.T) {
 		}
 	}
 	start("c").Eventually("the replica that does not open is rebuilt", func(s *pushdapi.Stats) bool {
-		return s.StoreDisk != nil && s.Engine.StoreDamaged == 1 && !health.Has(s, pushdapi.ProblemStoreDamaged)
+		return s.StoreDisk != nil && s.Engine != nil && s.Engine.StoreDamaged == 1 && !health.Has(s, pushdapi.ProblemStoreDamaged)
 	})
 	awaitAll("c")
 	f.stores(nodes["a"], "later")
