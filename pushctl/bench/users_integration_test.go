@@ -39,7 +39,7 @@ func TestUsersOnARealNode(t *testing.T) {
 	}
 	run(app.ExitUsage, "add --key")
 	run(app.ExitUsage, "expected cut or NAME=COMMAND", "--key", secret, "--step", "kill")
-	run(app.ExitFailed, "the nodes refuse the users: auth", "--key", other)
+	run(app.ExitFailed, "the nodes refuse the users: signature", "--key", other)
 
 	r := run(0, "", "--key", secret, "--for", "1s", "--traffic", "2000%", "--step", "cut")
 	deliveries, _ := r.Get("deliveries")
