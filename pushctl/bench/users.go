@@ -297,7 +297,7 @@ func (r *usersRun) describe(begin reading, otherCores float64) (cores float64) {
 		figure("cores", cores, "1", Lower)
 		figure("memory", float64(end.memory), "B", Lower)
 		text += fmt.Sprintf(", %.2f cores, %s", cores, units.Bytes(end.memory))
-		if r.phase != "steady" && logins > int64(r.Swarm.Conns/10) {
+		if r.phase != "steady" && logins > int64(r.Swarm.Conns/10) && cores > otherCores {
 			perLogin := (cores - otherCores) * seconds / float64(logins)
 			figure("cpu_per_login", perLogin, "s", Lower)
 			text += ", " + span(perLogin) + " of CPU per login"

@@ -12,10 +12,20 @@ and pushctl, or "centrifugo", which needs centrifugo and redis-server on the PAT
   scripts/bench/users.py --users 300000 --traffic 33% --heartbeat 120 --steps upgrade,drain,kill
   scripts/bench/users.py --overload                         logins at ten times the rate that the nodes can serve
 """
-import argparse, json, os, re, statistics, subprocess, sys, tempfile, threading, time
+import argparse
+import json
+import os
+import re
+import statistics
+import subprocess
+import sys
+import tempfile
+import threading
+import time
+from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
-from typing import Any, Callable
+from typing import Any
 
 sys.dont_write_bytecode = True
 root = Path(__file__).resolve().parents[2]
@@ -29,9 +39,9 @@ Figures = dict[str, float]
 
 
 def run(*command: object, **more: Any) -> str:
-    done = subprocess.run([str(word) for word in command], capture_output=True, text=True, **more)
+    done = subprocess.run([str(word) for word in command], capture_output=True, text=True, check=False, **more)
     if done.returncode:
-        raise RuntimeError("%s failed: %s" % (" ".join(map(str, command)), done.stderr))
+        raise RuntimeError(f"{' '.join(map(str, command))} failed: {done.stderr}")
     return str(done.stdout)
 
 
@@ -52,9 +62,14 @@ def pids(group: Group) -> list[int]:
     return [int(pid) for pid in (group.cpu / "cgroup.procs").read_text().split()]
 
 
+def inside(group: Group) -> list[str]:
+    """Returns the words that run a command in a control group."""
+    return ["sh", "-c", f'echo $$ | tee {group.cpu}/cgroup.procs >{group.memory}/cgroup.procs && exec "$@"', "sh"]
+
+
 def kill(group: Group) -> None:
     def empty() -> bool:
-        subprocess.run(["kill", "-9", *map(str, pids(group))], capture_output=True)
+        subprocess.run(["kill", "-9", *map(str, pids(group))], capture_output=True, check=False)
         return not pids(group)
     wait("the end of a server", empty)
 
@@ -63,24 +78,24 @@ class Host:
     """A network namespace on the bridge. Its group holds the measured server, and no keeper."""
 
     def __init__(self, number: int, folder: Path, cleanup: ExitStack) -> None:
-        self.name, self.address, self.folder = "gw-%d" % number, NET + str(number), folder / ("gw-%d" % number)
+        self.name, self.address, self.folder = f"gw-{number}", NET + str(number), folder / f"gw-{number}"
         self.folder.mkdir()
         self.group, self.others = Group(self.name), Group(self.name + "-others")
         for group in self.group, self.others:
             cleanup.callback(group.remove)
             cleanup.callback(kill, group)
             group.share_equally()
-        holder = subprocess.Popen(["unshare", "-n", "sh", "-c", "echo; exec sleep infinity"], stdout=subprocess.PIPE, preexec_fn=self.others.enter)
+        holder = subprocess.Popen([*inside(self.others), "unshare", "-n", "sh", "-c", "echo; exec sleep infinity"], stdout=subprocess.PIPE)
         assert holder.stdout and holder.stdout.readline()
         self.enter = ["nsenter", "-n", "-t", str(holder.pid)]
         run("ip", "link", "add", self.name, "master", "fleet", "up", "type", "veth", "peer", "eth0", "netns", holder.pid)
         cleanup.callback(run, "ip", "link", "delete", self.name)
-        run(*self.enter, "ip", "-batch", "-", input="link set lo up\nlink set eth0 up\naddress add %s/24 dev eth0\n"
-            "route add %s via %s254\n" % (self.address, SOURCES, NET))
+        run(*self.enter, "ip", "-batch", "-", input=f"link set lo up\nlink set eth0 up\naddress add {self.address}/24 dev eth0\n"
+            f"route add {SOURCES} via {NET}254\n")
 
     def start(self, group: Group, *command: object) -> None:
         with (self.folder / "log").open("a") as log:
-            subprocess.Popen([*self.enter, *map(str, command)], stdout=log, stderr=log, preexec_fn=group.enter)
+            subprocess.Popen([*inside(group), *self.enter, *map(str, command)], stdout=log, stderr=log)
 
 
 class Pushfleet:
@@ -104,8 +119,8 @@ class Pushfleet:
             self.pushctl("config", "set", "certificates", folder / "cert.pem", folder / "key.pem", "--plan", "all", "--soak", "0s")
             self.pushctl("config", "set", "settings", "-", "--merge", "--plan", "all", "--soak", "0s", input='listen_tls = [":443"]')
         if options.heartbeat:
-            self.pushctl("knob", "set", "heartbeat.ws.timeout", "%ds" % (3 * options.heartbeat))
-            self.pushctl("knob", "set", "heartbeat.ws.interval", "%ds" % options.heartbeat)
+            self.pushctl("knob", "set", "heartbeat.ws.timeout", f"{3 * options.heartbeat}s")
+            self.pushctl("knob", "set", "heartbeat.ws.interval", f"{options.heartbeat}s")
         wait("a healthy fleet", lambda: self.pushctl("status"))
 
     def pushctl(self, *arguments: object, **more: Any) -> str:
@@ -134,7 +149,7 @@ class Centrifugo:
         self.config = folder / "centrifugo.json"
         self.config.write_text(json.dumps({
             "engine": {"type": "redis", "redis": {"address": redis.address + ":6379"}},
-            "client": {"token": {"ecdsa_public_key": (folder / "public.pem").read_text()}, "ping_interval": "%ds" % (options.heartbeat or 25)},
+            "client": {"token": {"ecdsa_public_key": (folder / "public.pem").read_text()}, "ping_interval": f"{options.heartbeat or 25}s"},
             "channel": {"without_namespace": {"history_size": 32, "history_ttl": "60s", "force_recovery": True}},
             "http_server": {"tls": {"enabled": options.tls, "cert_pem": str(folder / "cert.pem"), "key_pem": str(folder / "key.pem")}},
             "http_api": {"insecure": True}, "health": {"enabled": True}, "usage_stats": {"disabled": True}, "log": {"level": "error"}}))
@@ -162,7 +177,7 @@ class Steps:
         threading.Thread(target=self.serve, daemon=True).start()
 
     def flags(self, names: list[str]) -> list[str]:
-        return [flag for name in names for flag in ("--step", "{0}=echo {0} $STEADY_CORES >{1} && grep -x done {1}".format(name, self.pipe))]
+        return [flag for name in names for flag in ("--step", f"{name}=echo {name} $STEADY_CORES >{self.pipe} && grep -x done {self.pipe}")]
 
     def serve(self) -> None:
         while True:
@@ -178,7 +193,7 @@ class Steps:
     def cut(self) -> None:
         """Only prepares the cut, which the clients make."""
         quota = max(0.02, 2 * self.steady_cores / len(self.servers.hosts))
-        print("each node gets %.2f cores" % quota, file=sys.stderr)
+        print(f"each node gets {quota:.2f} cores", file=sys.stderr)
         for host in self.servers.hosts:
             host.group.limit(quota)
 
@@ -192,11 +207,10 @@ class Steps:
 def measure(options: argparse.Namespace, server: str, report: Path, flags: list[object], cores: float = 0) -> Figures:
     with ExitStack() as cleanup:
         folder = Path(cleanup.enter_context(tempfile.TemporaryDirectory()))
-        run(*"openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -subj /CN=push.test "
-            "-addext subjectAltName=DNS:push.test -keyout key.pem -out cert.pem".split(), cwd=folder)
-        run(*"openssl pkey -in key.pem -pubout -out public.pem".split(), cwd=folder)
+        run("sh", "-c", "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 90 -subj /CN=push.test "
+            "-addext subjectAltName=DNS:push.test -keyout key.pem -out cert.pem && openssl pkey -in key.pem -pubout -out public.pem", cwd=folder)
         servers = Centrifugo(options, folder, cleanup) if server == "centrifugo" else Pushfleet(options, Path(server).resolve(), folder, cleanup)
-        print("== %s, with its files in %s" % (report.name, folder), file=sys.stderr)
+        print(f"== {report.name}, with its files in {folder}", file=sys.stderr)
         for host in servers.hosts if cores else []:
             host.group.limit(cores)
         steps = [] if cores else Steps(servers, folder).flags(options.steps)
@@ -209,7 +223,7 @@ def measure(options: argparse.Namespace, server: str, report: Path, flags: list[
             cleanup.callback(clients.kill)
             status = clients.wait()
         for host in servers.hosts:
-            (report.parent / ("%s-%s.log" % (report.name, host.name))).write_bytes((host.folder / "log").read_bytes())
+            (report.parent / f"{report.name}-{host.name}.log").write_bytes((host.folder / "log").read_bytes())
     result = json.loads(report.with_suffix(".json").read_text())
     logins = [sample.get("logins", 0) for sample in result["samples"] if sample["phase"] == "arrive"]
     return {"failed": status, "settled_rate": statistics.mean(logins[len(logins) // 2:])} | {figure["name"]: figure["value"] for figure in result["figures"]}
@@ -222,13 +236,13 @@ def overload(options: argparse.Namespace, server: str, report: Path) -> Figures:
         common = ["--traffic", 0, "--for", "0s", "--allow-invalid"]
         return measure(options, server, report.with_name(report.name + "-" + name), [*common, *flags], OVERLOAD_CORES)["settled_rate"]
     peak = rate("peak", "--users", 30000, "--ramp", "max", "--wait", "30s")
-    storm = ["--users", int(300 * peak), "--ramp", "%d/s" % (10 * peak), "--wait", "0s"]
+    storm = ["--users", int(300 * peak), "--ramp", f"{10 * peak:.0f}/s", "--wait", "0s"]
     return {"peak": peak, "overload_library": rate("library", *storm) / peak, "overload_simple": rate("simple", *storm, "--patience", "5s") / peak}
 
 
 ROWS = [("Memory per user, B", "memory_per_user", 1), ("CPU per login at the start, ms", "arrive_cpu_per_login", 1e3),
         ("Cores in the steady state", "steady_cores", 1), ("p99 in the steady state, ms", "steady_latency_p99", 1e3)]
-ROWS += [("%s: %s" % (step, title), "%s_%s" % (step, name), scale) for step in ("upgrade", "drain", "kill", "cut") for title, name, scale in [
+ROWS += [(f"{step}: {title}", f"{step}_{name}", scale) for step in ("upgrade", "drain", "kill", "cut") for title, name, scale in [
     ("all back after, s", "recovery", 1), ("CPU per login, ms", "cpu_per_login", 1e3), ("p99 of connected users, ms", "latency_p99", 1e3),
     ("attempts", "attempts", 1), ("timeouts", "timeouts", 1), ("gaps", "gaps", 1), ("memory afterwards, MB", "memory", 1e-6)]]
 ROWS += [("Deliveries", "deliveries", 1), ("Missed with a gap", "lost_with_gap", 1), ("Lost without a gap", "lost_without_gap", 1),
@@ -238,10 +252,10 @@ ROWS += [("Deliveries", "deliveries", 1), ("Missed with a gap", "lost_with_gap",
 
 def cell(values: list[float]) -> str:
     def text(v: float) -> str:
-        return "{:,.0f}".format(v) if v >= 100 else "%.3g" % v
+        return f"{v:,.0f}" if v >= 100 else f"{v:.3g}"
     if not values:
         return ""
-    return text(statistics.median(values)) + (" (%s-%s)" % (text(min(values)), text(max(values))) if len(values) > 1 else "")
+    return text(statistics.median(values)) + (f" ({text(min(values))}-{text(max(values))})" if len(values) > 1 else "")
 
 
 def main() -> None:
@@ -255,7 +269,7 @@ def main() -> None:
     p.add_argument("--steps", type=lambda text: [name for name in text.split(",") if name], default=["kill", "cut"], help="of upgrade, drain, kill and cut (kill,cut)")
     p.add_argument("--tls", action="store_true", help="let the nodes terminate TLS")
     p.add_argument("--no-stored", action="store_true", help="send no stored messages, which Centrifugo lacks")
-    p.add_argument("--overload", action="store_true", help="measure only logins, with %g cores for each node" % OVERLOAD_CORES)
+    p.add_argument("--overload", action="store_true", help=f"measure only logins, with {OVERLOAD_CORES} cores for each node")
     p.add_argument("--rounds", type=int, default=1)
     p.add_argument("--out", type=Path, default=root / "dist/users")
     options = p.parse_args()
@@ -264,19 +278,19 @@ def main() -> None:
     isolate()
     for name in "GOGC", "GOMEMLIMIT", "GOMAXPROCS":  # the servers run at their defaults
         os.environ.pop(name, None)
-    run("ip", "-batch", "-", input="link add fleet up type bridge\naddress add %s254/24 dev fleet\nroute add local %s dev lo\n" % (NET, SOURCES))
+    run("ip", "-batch", "-", input=f"link add fleet up type bridge\naddress add {NET}254/24 dev fleet\nroute add local {SOURCES} dev lo\n")
     options.out.mkdir(parents=True, exist_ok=True)
     results: dict[str, list[Figures]] = {server: [] for server in options.servers}
     load = ["--users", options.users, "--for", options.length, "--ramp", options.ramp, "--traffic", options.traffic]
     for turn in range(options.rounds):
         for server in options.servers[::-1 if turn % 2 else 1]:
-            report = options.out / ("%s-%d" % (re.sub(r"\W", "-", Path(server).resolve().name), turn + 1))
+            report = options.out / re.sub(r"\W", "-", f"{Path(server).resolve().name}-{turn + 1}")
             results[server].append(overload(options, server, report) if options.overload else measure(options, server, report, load))
-    print("| | %s |\n|---|%s" % (" | ".join(Path(server).name for server in results), "--:|" * len(results)))
+    print("| | " + " | ".join(Path(server).name for server in results) + " |\n|---|" + "--:|" * len(results))
     for title, name, scale in ROWS:
         cells = [cell([figures[name] * scale for figures in rounds if name in figures]) for rounds in results.values()]
         if any(cells):
-            print("| %s | %s |" % (title, " | ".join(cells)))
+            print("| " + " | ".join([title, *cells]) + " |")
     sys.exit(any(figures.get("failed") for rounds in results.values() for figures in rounds))
 
 
@@ -284,4 +298,4 @@ if __name__ == "__main__":
     try:
         main()
     except RuntimeError as error:
-        sys.exit("users.py: %s" % error)
+        sys.exit(f"users.py: {error}")
