@@ -105,14 +105,25 @@ func (f *flattener) value(path string, v reflect.Value) {
 	case reflect.Struct:
 		f.fields(path, v)
 	case reflect.Map:
+		outer := f.release
 		for _, k := range slices.Sorted(maps.Keys(stringKeys(v))) {
+			f.release = max(outer, releaseOfKey(join(path, k)))
 			f.value(join(path, k), v.MapIndex(reflect.ValueOf(k).Convert(v.Type().Key())))
 		}
+		f.release = outer
 	case reflect.Slice:
 		f.put(path, sliceText(v))
 	default:
 		f.put(path, fmt.Sprint(v.Interface()))
 	}
+}
+
+// releaseOfKey stands in for the tag of a column that a map always has.
+func releaseOfKey(path string) int {
+	if strings.HasPrefix(path, "figures.logins.") {
+		return 8
+	}
+	return 0
 }
 
 // pointer flattens what is pointed to, or the same columns empty.

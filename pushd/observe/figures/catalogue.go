@@ -53,6 +53,8 @@ func conns() []Figure {
 	for i := range byProto {
 		byProto[i].Kind = record.Gauge
 	}
+	closed := each("closed", "pushd_closed_total", "reason", "Connections closed, by reason.", push.CloseReasonNames(), func(s *Sample) map[string]uint64 { return s.ClosedBy })
+	closed[slices.Index(push.CloseReasonNames(), push.CloseBusy.String())].added = 8
 	return slices.Concat([]Figure{
 		level("conns", "", "", "Connections open, unfinished handshakes included.", func(s *Sample) int64 { return s.Connections.Total }),
 		level("conns.handshaking", "pushd_connections_handshaking", "", "Connections whose handshake is not finished.", func(s *Sample) int64 { return s.Connections.Handshaking }),
@@ -68,7 +70,7 @@ func conns() []Figure {
 	}, byProto,
 		rates("accepts", "pushd_accepted_rate", "Connections accepted per second, decayed over the window.", func(s *Sample) pushdapi.Windows { return s.Connections.Accepted }),
 		rates("closed", "pushd_closed_rate", "Connections closed per second, decayed over the window.", func(s *Sample) pushdapi.Windows { return s.Closed }),
-		each("closed", "pushd_closed_total", "reason", "Connections closed, by reason.", push.CloseReasonNames(), func(s *Sample) map[string]uint64 { return s.ClosedBy }))
+		closed)
 }
 
 func messages() []Figure {
