@@ -172,25 +172,19 @@ func TestLoginsRunInBatchesUnderAQuota(t *testing.T) {
 	}
 }
 
-func TestConnectionsWaitInTheKernelOnlyWhileTheQuotaIsUsedUp(t *testing.T) {
-	f := func(quota, used float64, wantMin, wantMax int) {
+func TestFloodLastsAsLongAsItsRefusals(t *testing.T) {
+	q := Queue{Books: true}
+	f := func(at time.Duration, want bool) {
 		t.Helper()
-		var now time.Duration
-		p := Pacer{Loops: 1, Quota: &Quota{Spent: func() time.Duration { return time.Duration(used * float64(now)) }}}
-		p.Quota.Set(quota)
-		accepted := 0
-		for ; now < 10*time.Second; now += acceptCost {
-			if p.AcceptPause(int64(now)) == 0 {
-				p.Accepted()
-				accepted++
-			}
-		}
-		if accepted/10 < wantMin || accepted/10 > wantMax {
-			t.Errorf("quota %g, of which %g is used: %d connections a second", quota, used, accepted/10)
+		if _, flood := q.Defer(int64(at)); flood != want {
+			t.Fatalf("at %v, flood is %v", at, flood)
 		}
 	}
-	f(0, 1, 10_000, 10_000)
-	f(0.5, 0.2, 10_000, 10_000)
-	f(0.5, 0.5, 490, 520)
-	f(0.001, 0.001, 45, 60)
+	for range (returnSeconds - 2) * int(returnRateMin*overbooking) {
+		f(0, false)
+	}
+	f(0, true)
+	f(4*time.Second, true) // although there are free times again
+	f(8*time.Second, true)
+	f(14*time.Second, false)
 }

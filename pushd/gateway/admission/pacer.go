@@ -12,10 +12,6 @@ const (
 	// pendingMax limits the logins of a loop that wait for other nodes or the store, beyond the assured share. Their
 	// requests share queues with the messages, so more of them would delay the messages and finish no earlier.
 	pendingMax = 64
-	// acceptCost is about the CPU time of accepting a connection and refusing its request.
-	acceptCost = 100 * time.Microsecond
-	// acceptShareMin lets a loop answer 50 new connections a second under any quota.
-	acceptShareMin = 0.005
 	// pauseMin keeps a loop from waking too often.
 	pauseMin = 2 * time.Millisecond
 )
@@ -27,18 +23,18 @@ type Pacer struct {
 	Quota   *Quota     // nil: the process has none
 	Pending func() int // returns the number of logins that have had their turn, and wait for a response
 
-	logins, accepts budget        // the assured share of each
-	spent           time.Duration // in this iteration
+	credit budget        // of the assured share
+	spent  time.Duration // in this iteration
 }
 
 // EndTurn begins the next loop iteration.
 func (p *Pacer) EndTurn() { p.spent = 0 }
 
-// assured adds the assured share to a budget, and returns how long the budget stays empty.
-func (p *Pacer) assured(b *budget, shareMin float64, now int64) time.Duration {
-	share := max(shareMin, assuredShare*min(1, p.Quota.cores(p.Loops)/float64(p.Loops)))
+// assured returns how long the assured share stays used up.
+func (p *Pacer) assured(now int64) time.Duration {
+	share := assuredShare * min(1, p.Quota.cores(p.Loops)/float64(p.Loops))
 	most := time.Duration(share * float64(creditPeriod))
-	return b.refill(now, share, -max(most, sliceMax), most)
+	return p.credit.refill(now, share, -max(most, sliceMax), most)
 }
 
 // Ready reports whether a login may begin. If not, pause is the time after which to ask again; 0 stands for the next
@@ -47,7 +43,7 @@ func (p *Pacer) Ready(now int64) (ready bool, pause time.Duration) {
 	if p.spent >= sliceMax {
 		return false, 0
 	}
-	pause = p.assured(&p.logins, 0, now)
+	pause = p.assured(now)
 	if pause > 0 && p.Pending() < pendingMax {
 		pause = min(pause, p.Quota.overdrawn(now))
 	}
@@ -60,18 +56,5 @@ func (p *Pacer) Ready(now int64) (ready bool, pause time.Duration) {
 // Spend charges the time that a login has taken.
 func (p *Pacer) Spend(d time.Duration) {
 	p.spent += d
-	p.logins.balance -= d
+	p.credit.balance -= d
 }
-
-// AcceptPause returns how long new connections should stay in the kernel's queue, because even reading and refusing
-// their requests would exhaust the CPU quota. Call Accepted for each that the loop takes.
-func (p *Pacer) AcceptPause(now int64) time.Duration {
-	pause := p.assured(&p.accepts, acceptShareMin, now)
-	if pause > 0 {
-		pause = min(pause, p.Quota.overdrawn(now))
-	}
-	return pause
-}
-
-// Accepted charges a new connection.
-func (p *Pacer) Accepted() { p.accepts.balance -= acceptCost }

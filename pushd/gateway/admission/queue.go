@@ -28,6 +28,7 @@ type Queue struct {
 
 	overloadedUntil int64
 	waitMax         time.Duration // until then
+	floodUntil      int64
 	rate            rate
 	returns         returns
 }
@@ -151,14 +152,16 @@ func (q *Queue) PopExcess(now int64) (slot uint32, ok bool) {
 	}
 }
 
-// Defer reserves a time at which a refused client is to return, and returns the delay until then. If no time is free,
-// booked is false: more clients want to log in than one storm can bring.
-func (q *Queue) Defer(now int64) (delay time.Duration, booked bool) {
+// Defer reserves a time at which a refused client is to return, and returns the delay until then. A flood brings more
+// clients than there are times. It begins when no time is free, and ends after the refusals.
+func (q *Queue) Defer(now int64) (delay time.Duration, flood bool) {
 	q.rate.refused++
-	if delay, booked = q.returns.reserve(now, q.Len(), q.rate.capacity); !booked {
+	delay, booked := q.returns.reserve(now, q.Len(), q.rate.capacity)
+	if flood = !booked || now < q.floodUntil; flood {
+		q.floodUntil = now + int64(overloadHold)
 		q.shorten(now, overloadWaitMax)
 	}
-	return delay, booked
+	return delay, flood
 }
 
 func (q *Queue) backlog(now int64) Backlog {

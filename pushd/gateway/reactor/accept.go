@@ -111,11 +111,6 @@ func (l *Loop) acceptable() bool {
 // allowed refills the accept-rate bucket. It holds what one tick brings: an
 // idle loop does not look more often. What Refuse takes is not held back.
 func (l *Loop) allowed() bool {
-	if l.AcceptPause != nil && !l.refuse {
-		if pause := l.AcceptPause(l.now); pause > 0 && l.Alarm(l.now+int64(pause)) {
-			return false
-		}
-	}
 	rate := float64(l.Knobs.AcceptRate.Get()) / float64(max(1, l.Loops))
 	if rate == 0 || l.refuse {
 		return true

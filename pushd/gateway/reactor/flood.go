@@ -11,7 +11,7 @@ import (
 
 const (
 	// A flood begins after floodPeriods with more than floodRatio refused connections for each one that is kept, and at
-	// least floodMin. The Handler does not report the clients for which it has reserved a time to return.
+	// least floodMin. The Handler does not report a single storm, whose clients all get a time to return.
 	floodPeriods = 2
 	floodRatio   = 1
 	floodMin     = 64
@@ -43,7 +43,7 @@ func (f *flood) review(now int64, ticks int) {
 	*f = next
 }
 
-// Shed says that the Handler has refused a connection with or without TLS for lack of CPU time. Call it on the loop.
+// Shed says that the Handler has refused or lost a connection with or without TLS for lack of CPU time. Call it on the loop.
 func (l *Loop) Shed(tls bool) {
 	var busiest *flood // by the connections that it has accepted, and that are not yet counted as refused
 	for i := range l.lists {

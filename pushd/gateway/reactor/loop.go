@@ -68,30 +68,28 @@ type Loop struct {
 
 	// owner is held by who runs the loop: its goroutine or, while that sleeps, one
 	// that posts. What follows is the owner's.
-	owner sync.Mutex
-	// AcceptPause, if the Handler sets it, returns how long new connections are to wait in the kernel.
-	AcceptPause func(now int64) time.Duration
-	budget      *rawsys.Budget
-	lent        rawsys.Budget
-	now         int64
-	items       []Item
-	next        int // of items
-	lists       []listening
-	full        bool
-	unsent      int64 // knob value that the listeners have; 0 none
-	refuse      bool
-	open        int
-	tickets     float64 // accept-rate bucket
-	refill      int64
-	stop        bool
-	left        bool                   // to another process
-	had         map[netip.AddrPort]int // listening sockets of a predecessor, to be used once
-	busy        bool
-	ticked      bool
-	retry       bool // accept failed; look at the listeners again at the next tick
-	timer       int
-	alarm       alarm
-	sender      sender
+	owner   sync.Mutex
+	budget  *rawsys.Budget
+	lent    rawsys.Budget
+	now     int64
+	items   []Item
+	next    int // of items
+	lists   []listening
+	full    bool
+	unsent  int64 // knob value that the listeners have; 0 none
+	refuse  bool
+	open    int
+	tickets float64 // accept-rate bucket
+	refill  int64
+	stop    bool
+	left    bool                   // to another process
+	had     map[netip.AddrPort]int // listening sockets of a predecessor, to be used once
+	busy    bool
+	ticked  bool
+	retry   bool // accept failed; look at the listeners again at the next tick
+	timer   int
+	alarm   alarm
+	sender  sender
 	// AcceptErrors counts accept calls that failed for want of descriptors or memory.
 	AcceptErrors uint64
 	dropped      uint64 // by listeners that are closed

@@ -178,7 +178,6 @@ func (t *Table) Open(fd int, peer netip.AddrPort, from *reactor.Listener) (uint6
 	if isCheck {
 		return t.handshakes.AcceptCheck(fd, peer, from, message)
 	}
-	t.conns.Admission.Accepted()
 	return t.handshakes.Accept(fd, peer, from)
 }
 

@@ -73,7 +73,7 @@ func New(r *conn.Records, shared *conn.Shared, out *output.Writer, set *members.
 		closed: shared.Meters.Closed, outcomes: &shared.Meters.Outcomes, bridge: shared.Bridge, dispatcher: shared.Fleet.Dispatch,
 		waiting: map[uint32]*waitingLogin{},
 	}
-	r.Admission.Pending, r.Loop.AcceptPause = h.pending, r.Admission.AcceptPause
+	r.Admission.Pending = h.pending
 	return h
 }
 

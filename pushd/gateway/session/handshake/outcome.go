@@ -40,7 +40,11 @@ func (h *Handshakes) CountAbandoned(slot uint32, c *conn.Conn) {
 	if c.Why != push.CloseGone && c.Why != push.CloseClient {
 		return
 	}
-	if queue := &h.conns.Admission.Requests; queue.Has(slot) && queue.Overloaded(h.loop.Now()) {
+	queue := &h.conns.Admission.Requests
+	if queue.Has(slot) { // the client may have spent its patience in the listen queue
+		h.loop.Shed(false)
+	}
+	if queue.Has(slot) && queue.Overloaded(h.loop.Now()) {
 		h.outcomes.Refused(pushdapi.RequestConnect, "", push.CloseBusy.String(), outcome.Client{Addr: h.conns.PeerOf(c).Addr()})
 		return
 	}

@@ -43,7 +43,7 @@ func (h *Handshakes) hasTurn(slot uint32, c *conn.Conn, r *wire.Request, head []
 			return true
 		}
 	}
-	if queue.Refuses(now) {
+	if !leaving && queue.Refuses(now) {
 		h.refuseBusy(slot, r, head)
 		return false
 	}
@@ -99,8 +99,8 @@ func (h *Handshakes) pending() int { return h.out.Paused() + h.awaitingStore }
 // refuseBusy tells a client when to return.
 func (h *Handshakes) refuseBusy(slot uint32, r *wire.Request, head []byte) {
 	h.forwarded(slot, head)
-	delay, booked := h.conns.Admission.Requests.Defer(h.loop.Now())
-	if !booked {
+	delay, flood := h.conns.Admission.Requests.Defer(h.loop.Now())
+	if flood {
 		h.loop.Shed(false)
 	}
 	delete(h.waiting, slot)
