@@ -10,6 +10,9 @@ const (
 	returnSeconds = 60
 	// overbooking lets a few more clients return than the loop serves, so that it never waits for them.
 	overbooking = 1.1
+	// youngGrowth overbooks each second further than the one before, while the rate is young. A loop is slowest at the
+	// start of a storm, and a second refusal costs less than a minute in which the loop waits for its clients.
+	youngGrowth = 0.1
 	// returnRateMin keeps one bad measurement from sending all clients away for the longest delay.
 	returnRateMin = 20
 )
@@ -17,6 +20,7 @@ const (
 // returns counts the refused clients by the second in which they are to return.
 type returns struct {
 	bySecond [returnSeconds]int32 // a ring
+	total    int64                // of bySecond
 	second   int64                // the current one; bySecond has the seconds after it
 }
 
@@ -27,30 +31,32 @@ func (r *returns) advance(now int64) {
 	second := now / int64(time.Second)
 	for r.second = max(r.second, second-returnSeconds); r.second < second; {
 		r.second++
+		r.total -= int64(*r.at(r.second))
 		*r.at(r.second) = 0
 	}
 }
 
-// reserve books the first second in which the loop has time for another login. If there is none, the client returns at
-// a random time, and may be refused again.
-func (r *returns) reserve(now int64, queued int, perSecond float64) (delay time.Duration, booked bool) {
-	r.advance(now)
-	capacity := int32(max(perSecond, returnRateMin) * overbooking)
-	ahead := min(max(2, int64(queued)/int64(capacity)), returnSeconds) // when the queue has nearly been served
-	for ahead < returnSeconds && *r.at(r.second + ahead) >= capacity {
+// reserve books the first second in which the loop has time for another login, or a random one if there is none.
+// booked is false if the loop could not serve all these clients within the horizon.
+func (r *returns) reserve(now int64, rate *rate) (delay time.Duration, booked bool) {
+	capacity, growth := max(rate.capacity, returnRateMin)*overbooking, 0.0
+	if rate.isYoung() {
+		growth = youngGrowth
+	}
+	booked = r.pending(now) < int64(capacity)*(returnSeconds-2)
+	ahead := int64(2) // the queue is full until then
+	for booked && ahead < returnSeconds && *r.at(r.second + ahead) >= int32(capacity*(1+growth*float64(ahead))) {
 		ahead++
 	}
-	if booked = ahead < returnSeconds; !booked {
+	if !booked || ahead == returnSeconds {
 		ahead = returnSeconds/6 + rand.Int64N(returnSeconds*5/6)
 	}
 	*r.at(r.second + ahead)++
+	r.total++
 	return time.Duration((r.second+ahead)*int64(time.Second)-now) + rand.N(time.Second), booked
 }
 
-func (r *returns) pending(now int64) (clients int64) {
+func (r *returns) pending(now int64) int64 {
 	r.advance(now)
-	for _, n := range r.bySecond {
-		clients += int64(n)
-	}
-	return clients
+	return r.total
 }
