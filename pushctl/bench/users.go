@@ -168,7 +168,7 @@ func (r *usersRun) runCommand(ctx context.Context, step Step, steadyCores float6
 // awaitUsers reports whether all users were connected in time. Those who have just returned from an absence may be logging in.
 func (r *usersRun) awaitUsers(ctx context.Context, limit time.Duration) bool {
 	for end := r.latest.at.Add(limit); r.tick(ctx); {
-		refusedAll := r.latest.Logins == 0 && r.latest.Refusals > r.latest.Failures["busy"] && r.latest.Refusals >= min(100, int64(r.Swarm.Conns))
+		refusedAll := r.latest.Logins == 0 && r.latest.Rejections >= min(100, int64(r.Swarm.Conns))
 		switch {
 		case r.latest.Missing <= int64(r.Swarm.Conns/10_000):
 			return true

@@ -211,17 +211,17 @@ def measure(options: argparse.Namespace, server: str, report: Path, flags: list[
             "-addext subjectAltName=DNS:push.test -keyout key.pem -out cert.pem && openssl pkey -in key.pem -pubout -out public.pem", cwd=folder)
         servers = Centrifugo(options, folder, cleanup) if server == "centrifugo" else Pushfleet(options, Path(server).resolve(), folder, cleanup)
         print(f"== {report.name}, with its files in {folder}", file=sys.stderr)
-        for host in servers.hosts if cores else []:
-            host.group.limit(cores)
+        if cores:
+            time.sleep(5)  # for the work that follows a start
+            for host in servers.hosts:
+                host.group.limit(cores)
         steps = [] if cores else Steps(servers, folder).flags(options.steps)
         command = [*servers.bench, "--key", folder / "key.pem", "--source", "10.78.0.1", "--report", report, *steps, *flags]
         command += [flag for group in servers.measured for flag in ("--cgroup", group.cpu)]
         command += ["--tls"] * options.tls + ["--no-stored"] * options.no_stored
         report.with_suffix(".json").unlink(missing_ok=True)
         with preferred():  # real clients have processors of their own
-            clients = subprocess.Popen(list(map(str, command)), env=servers.environment, stdout=sys.stderr)
-            cleanup.callback(clients.kill)
-            status = clients.wait()
+            status = subprocess.run(list(map(str, command)), env=servers.environment, stdout=sys.stderr, check=False).returncode
         for host in servers.hosts:
             (report.parent / f"{report.name}-{host.name}.log").write_bytes((host.folder / "log").read_bytes())
     result = json.loads(report.with_suffix(".json").read_text())
@@ -230,14 +230,17 @@ def measure(options: argparse.Namespace, server: str, report: Path, flags: list[
 
 
 def overload(options: argparse.Namespace, server: str, report: Path) -> Figures:
-    """Measures the peak with clients that wait for each other, and then offers ten times that rate for 30 s. The
+    """Measures the peak with clients that wait for each other, and then offers ten times that rate for 40 s. The
     second half of each run counts."""
     def rate(name: str, *flags: object) -> float:
         common = ["--traffic", 0, "--for", "0s", "--allow-invalid"]
         return measure(options, server, report.with_name(report.name + "-" + name), [*common, *flags], OVERLOAD_CORES)["settled_rate"]
-    peak = rate("peak", "--users", 30000, "--ramp", "max", "--wait", "30s")
-    storm = ["--users", int(300 * peak), "--ramp", f"{10 * peak:.0f}/s", "--wait", "0s"]
-    return {"peak": peak, "overload_library": rate("library", *storm) / peak, "overload_simple": rate("simple", *storm, "--patience", "5s") / peak}
+    peak = rate("peak", "--users", 30000, "--ramp", "max", "--wait", "16s")
+    ramp = f"{10 * peak:.0f}/s"
+    library = rate("library", "--users", int(400 * peak), "--ramp", ramp, "--wait", "0s")
+    # Clients that give up keep trying, so a quarter as many make the same number of attempts.
+    simple = rate("simple", "--users", int(100 * peak), "--ramp", ramp, "--wait", "30s", "--patience", "5s")
+    return {"peak": peak, "overload_library": library / peak, "overload_simple": simple / peak}
 
 
 ROWS = [("Memory per user, B", "memory_per_user", 1), ("CPU per login at the start, ms", "arrive_cpu_per_login", 1e3),

@@ -168,6 +168,9 @@ func (c *Crowd) read(user int, frame []byte) {
 	case event.Refusal != "":
 		u.failure = event.Refusal
 		c.totals.Refusals++
+		if event.Refusal != "busy" {
+			c.totals.Rejections++
+		}
 	case event.LoggedIn:
 		u.since, u.cut = now, false
 		c.accounts[user].since = cmp.Or(c.accounts[user].since, now)

@@ -35,6 +35,7 @@ type Totals struct {
 	Missing   int64 // users who want to be connected, or have yet to arrive
 
 	Attempts, Logins, Timeouts, Refusals int64
+	Rejections                           int64            // the refusals that are not for lack of time
 	Failures                             map[string]int64 // attempts without a login, by reason
 
 	Published, Received          int64
