@@ -45,10 +45,13 @@ func (r *returns) reserve(now int64, rate *rate) (delay time.Duration, booked bo
 	}
 	booked = r.pending(now) < int64(capacity)*(returnSeconds-2)
 	ahead := int64(2) // the queue is full until then
-	for booked && ahead < returnSeconds && *r.at(r.second + ahead) >= int32(capacity*(1+growth*float64(ahead))) {
+	if !booked && !rate.isYoung() {
+		ahead = returnSeconds
+	}
+	for ahead < returnSeconds && *r.at(r.second + ahead) >= int32(capacity*(1+growth*float64(ahead))) {
 		ahead++
 	}
-	if !booked || ahead == returnSeconds {
+	if ahead == returnSeconds {
 		ahead = returnSeconds/6 + rand.Int64N(returnSeconds*5/6)
 	}
 	*r.at(r.second + ahead)++
