@@ -26,13 +26,13 @@ func TestDoctorScreen(t *testing.T) {
 	r := doctor.Examine(cramped(), 200_000, false)
 	r.Findings = r.Findings[:6]
 	got := strings.Join(doctorScreen(&r, "gw-1", table.Style{}), "\n")
-	const want = `200,000 connections on gw-1 need 1.7 GB and 200,512 file descriptors
+	const want = `200,000 connections on gw-1 need 1.8 GB and 200,512 file descriptors
 
          CHECK               HAVE                      NEED
 stop     descriptors         65,536, in pushd.service  200,512
 warn     net.core.somaxconn  128                       4,096
 unknown  fs.file-max         –
-fine     memory              12 GB free                1.7 GB
+fine     memory              12 GB free                1.8 GB
 fine     fs.nr_open          1,048,576                 200,512
 fine     processors          –
 

@@ -16,7 +16,7 @@ import (
 // What one connection takes, measured with users who have tokens, rooms and messages (docs/benchmarks.md):
 // pushd's own memory, and the kernel's for the socket, in bytes.
 const (
-	ownBytes    = 3800
+	ownBytes    = 4300
 	kernelBytes = 4700
 	// tlsBytes is what TLS 1.3 adds for an idle connection, and handshake the
 	// processor time of one with an ECDSA key.

@@ -82,7 +82,7 @@ func TestHealthyMachineHoldsAMillion(t *testing.T) {
 			t.Errorf("%+v", f)
 		}
 	}
-	if r.Stops != 0 || r.MemoryBytes != 8_500_000_000 || r.Descriptors != 1_000_512 {
+	if r.Stops != 0 || r.MemoryBytes != 9_000_000_000 || r.Descriptors != 1_000_512 {
 		t.Errorf("%d stops, %d bytes, %d descriptors", r.Stops, r.MemoryBytes, r.Descriptors)
 	}
 }
@@ -118,17 +118,17 @@ func TestWhatIsWrongIsFound(t *testing.T) {
 	f("memory", Stop, "", set("proc/meminfo", "MemAvailable: 4000000 kB\nSwapTotal: 0 kB\n"))
 	f("memory", Warn, "", set("proc/meminfo", "MemAvailable: 9500000 kB\nSwapTotal: 0 kB\n"))
 	f("memory", Unknown, "", drop("proc/meminfo"))
-	f("MemoryMax", Stop, "MemoryMax=10132M", with(running, set("sys/fs/cgroup/system.slice/pushd.service/memory.max", "1000000000\n")))
-	f("MemoryHigh", Stop, "MemoryHigh=10132M", with(running, set("sys/fs/cgroup/system.slice/pushd.service/memory.high", "1000000000\n")))
+	f("MemoryMax", Stop, "MemoryMax=10728M", with(running, set("sys/fs/cgroup/system.slice/pushd.service/memory.max", "1000000000\n")))
+	f("MemoryHigh", Stop, "MemoryHigh=10728M", with(running, set("sys/fs/cgroup/system.slice/pushd.service/memory.high", "1000000000\n")))
 	f("MemoryHigh", Fine, "", with(running, set("sys/fs/cgroup/system.slice/pushd.service/memory.high", "9000000000\n")))
-	f("MemoryMax", Stop, "MemoryMax=10132M", with(running,
+	f("MemoryMax", Stop, "MemoryMax=10728M", with(running,
 		set("proc/77/cgroup", "4:memory:/pushd\n0::/\n"), set("sys/fs/cgroup/memory/pushd/memory.limit_in_bytes", "1000000000\n")))
 	unit := func(line string) func(map[string]string) {
 		return set("etc/systemd/system/pushd.service.d/memory.conf", "[Service]\n"+line+"\n")
 	}
 	f("MemoryHigh", Fine, "", unit(""))
-	f("MemoryHigh", Stop, "MemoryHigh=10132M", unit("MemoryHigh=20%"))
-	f("MemoryMax", Stop, "MemoryMax=10132M", unit("MemoryMax=2G"))
+	f("MemoryHigh", Stop, "MemoryHigh=10728M", unit("MemoryHigh=20%"))
+	f("MemoryMax", Stop, "MemoryMax=10728M", unit("MemoryMax=2G"))
 	f("MemoryMax", Fine, "", unit("MemoryMax=10G"))
 	f("descriptors", Stop, "LimitNOFILE=1048576", set("lib/systemd/system/pushd.service", "[Service]\nLimitNOFILE=65536:524288\n"))
 	f("descriptors", Fine, "", with(set("lib/systemd/system/pushd.service", "[Service]\nLimitNOFILE=4096\n"),
