@@ -2,6 +2,7 @@ package health
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -61,7 +62,27 @@ func sumChecks(v *View) string {
 			local = append(local, s.Node)
 		}
 	}
-	return when(len(nodes) > 0, "%d of %s delivered a test message", len(nodes)-len(missing), units.Plural(len(nodes), "node")) +
+	if len(nodes) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%d of %s delivered a test message", len(nodes)-len(missing), units.Plural(len(nodes), "node")) +
 		when(local != nil, "; not reached from another node: %s", Names(local)) +
-		when(missing != nil, "; delivery is unverified on %s: run pushctl check", Names(missing))
+		when(missing != nil, "; delivery is unverified on %s: run pushctl check", Names(missing)) + sumTestLogins(v)
+}
+
+func sumTestLogins(v *View) string {
+	impact := v.assessed()
+	if impact == nil || staleAssessment(v) != nil {
+		return ""
+	}
+	var passed, failed []string
+	for _, url := range slices.Sorted(maps.Keys(impact.TestLogins)) {
+		if impact.TestLogins[url] {
+			passed = append(passed, url)
+		} else {
+			failed = append(failed, url)
+		}
+	}
+	return when(failed != nil, "; the last test login failed at %s", Names(failed)) +
+		when(passed != nil, "; a test login passed at %s", Names(passed))
 }

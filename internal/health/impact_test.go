@@ -106,3 +106,15 @@ func TestDeliverySaysThatOneSlowClientIsLeftOut(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestCheckSummaryNamesTheTestLogins(t *testing.T) {
+	v := soundFleet(3)
+	withIncidents(v)
+	for _, s := range v.answered() {
+		s.Clients = []string{"192.0.2.1:7400"}
+		s.Impact.TestLogins = map[string]bool{"a.example": true, "b.example": false}
+	}
+	if got := sumChecks(v); !strings.HasSuffix(got, "; the last test login failed at b.example; a test login passed at a.example") {
+		t.Errorf("got %q", got)
+	}
+}

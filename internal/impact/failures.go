@@ -252,24 +252,6 @@ func (a *assessment) noticeLoop(e *effect, s *series, steps int) {
 	}
 }
 
-// noticeUntested reports a test login that has never passed.
-func (a *assessment) noticeUntested(id key, risen []*series) {
-	if id.Kind == pushdapi.RequestTest && id.Part != pushdapi.TestAPI && a.successes(id.Kind, "", id.Part).sum() == 0 {
-		a.notices = append(a.notices, pushdapi.Incident{Code: effectOf(id.Kind).code, Message: testSubject(id.Part) + " have never passed, so that address is not watched",
-			Evidence: risen[0].detail, Next: "pushctl check " + pushdapi.TestURL(id.Part)})
-	}
-}
-
-// isUnwatched reports whether the whole window lacks a test login.
-func (a *assessment) isUnwatched() bool {
-	for k, s := range a.series {
-		if k.Kind == pushdapi.RequestTest && k.Part != pushdapi.TestRoute && k.Part != pushdapi.TestStore && k.Part != pushdapi.TestAPI && s.counts.sum() > 0 {
-			return false
-		}
-	}
-	return a.known == windowSteps
-}
-
 func describeFailure(open *entry, e *effect, h harm, risen []*series, steps int) {
 	open.Share, open.Users, open.Next, open.Nodes = min(1, h.share), 0, e.next, nil
 	if e.requests == "" {

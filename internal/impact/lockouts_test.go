@@ -100,3 +100,17 @@ func TestFleetWithoutATestLoginIsUnwatched(t *testing.T) {
 		t.Error("the test login does not count")
 	}
 }
+
+func TestLatestTestLoginIsReported(t *testing.T) {
+	const url = "https://cdn.example"
+	r, base := newReplay(), nodeWith("gw-1", 60, 60)
+	for _, reason := range []string{"", "login", ""} {
+		got := r.expect(t, 1, none, base.with(key{Kind: pushdapi.RequestTest, Part: url, Reason: reason}, 1, 0)).TestLogins
+		if len(got) != 1 || got[url] != (reason == "") {
+			t.Errorf("after a test with the reason %q: got %v", reason, got)
+		}
+	}
+	if got := r.expect(t, windowSteps, none, base).TestLogins; got != nil {
+		t.Errorf("a minute after the last test: got %v", got)
+	}
+}

@@ -39,8 +39,9 @@ type State struct {
 	Notices []pushdapi.Incident `json:"notices,omitempty"`
 	Cohorts cohort.State        `json:"cohorts,omitzero"`
 
-	Lockouts  lockout.List `json:"lockouts,omitempty"`
-	Unwatched bool         `json:"unwatched,omitempty"` // see pushdapi.Impact
+	Lockouts   lockout.List    `json:"lockouts,omitempty"`
+	Unwatched  bool            `json:"unwatched,omitempty"`   // see pushdapi.Impact
+	TestLogins map[string]bool `json:"test_logins,omitempty"` // likewise
 }
 
 // entry is an open incident.
@@ -97,7 +98,8 @@ func (s *State) Next(now time.Time, by string, readings []Reading, complete bool
 	a.learn()
 
 	next := &State{Format: Format, Round: s.Round + 1, At: now, By: by, Nodes: len(readings), Usual: a.levels(), Notices: a.notices, Cohorts: a.cohorts,
-		Lockouts: lockouts, Unwatched: a.isUnwatched()}
+		Lockouts: lockouts, TestLogins: a.testLogins()}
+	next.Unwatched = len(next.TestLogins) == 0 && a.known == windowSteps
 	for _, e := range a.open {
 		a.describeMissing(e)
 		a.addUp(e)
@@ -114,7 +116,7 @@ func (s *State) Impact() *pushdapi.Impact {
 		return nil
 	}
 	impact := &pushdapi.Impact{At: s.At, By: s.By, Nodes: s.Nodes, Notices: s.Notices, UsualSilent: s.Cohorts.Usual().Silent,
-		LockedOut: s.lockedOut(), Unwatched: s.Unwatched}
+		LockedOut: s.lockedOut(), Unwatched: s.Unwatched, TestLogins: s.TestLogins}
 	for i := range s.Open {
 		switch e := &s.Open[i]; {
 		case !e.Acknowledged:

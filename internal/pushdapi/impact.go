@@ -21,6 +21,8 @@ type Impact struct {
 
 	LockedOut int64 `json:"locked_out,omitempty" added:"8"` // users who cannot get in or keep returning in vain; an estimate
 	Unwatched bool  `json:"unwatched,omitempty" added:"8"`  // no node has tried a test login at a public URL for a minute
+
+	TestLogins map[string]bool `json:"test_logins,omitempty" added:"8"` // whether the latest one has passed, by URL or domain
 }
 
 // Incident is one way in which the users of one application are not served.
