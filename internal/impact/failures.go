@@ -37,6 +37,9 @@ func (a *assessment) measure(e *effect, failures []*series, steps int) (h harm) 
 		return a.measureRequests(e, failures, min(steps, recentSteps))
 	}
 	h.failed = victims(failures)
+	if hidden := a.hiddenVictims(failures); hidden > 2*h.failed {
+		h.failed = hidden
+	}
 	population := a.population(e, failures[0].key)
 	connected, usual := a.of(population).now(), math.Round(a.usualOf(population))
 	if all := max(connected, usual); isState(failures[0].Kind) && all > 0 { // the sketch may overestimate

@@ -40,6 +40,19 @@ func (a *assessment) refusedClients(app string) (clients float64) {
 	return clients
 }
 
+// hiddenVictims estimates the users whose requests are too large to name them. Behind a proxy, they also share an
+// address. Anybody can send such requests, so they count only as far as connections are missing.
+func (a *assessment) hiddenVictims(failures []*series) float64 {
+	const retries = 2 // of a client in recentSteps
+	everyone := key{Kind: kindConnections}
+	for _, s := range failures {
+		if s.Kind == pushdapi.RequestInvalid && s.Reason == "head_too_large" && len(s.users) > 0 {
+			return math.Round(min(s.counts.last(recentSteps).sum()/retries, a.usualOf(everyone)-a.connected("")))
+		}
+	}
+	return 0
+}
+
 // lockedOut returns the number of listed users, and of those whose logins no longer arrive.
 func (s *State) lockedOut() int64 {
 	var users float64

@@ -114,3 +114,16 @@ func TestLatestTestLoginIsReported(t *testing.T) {
 		t.Errorf("a minute after the last test: got %v", got)
 	}
 }
+
+func TestOversizedLoginsBehindAProxy(t *testing.T) {
+	f := func(connected, attempts, knownAddresses uint32, want string) {
+		t.Helper()
+		r, oversized := newReplay(), key{Kind: pushdapi.RequestInvalid, Reason: "head_too_large"}
+		r.expect(t, 30, none, nodeWith("gw-1", 600, 600))
+		r.expect(t, 8, want, nodeWith("gw-1", connected, connected).with(oversized, attempts, knownAddresses))
+	}
+	f(400, 100, 4, `^critical requests_invalid: about (19\d|200) of`)
+	f(600, 100, 4, none) // a scanner behind the proxy
+	f(400, 100, 0, none) // a scanner at the end of an event
+	f(400, 5, 1, none)   // one looping client at the end of an event
+}
