@@ -215,7 +215,14 @@ func TestSpareDiesDuringRemoval(t *testing.T) {
 	j.says("spare: n4", "status", "-o", "json")
 	traffic := startStoring(t, j.nodes[0])
 	traffic.advance("four hosts")
+	blockReplicaPort := func(verb string) { // otherwise the copy can finish before pushctl has reported it
+		for _, direction := range []string{"sport", "dport"} {
+			j.lan.IP("-n", "n4", "rule", verb, "ipproto", "tcp", direction, "7406", "blackhole")
+		}
+	}
+	blockReplicaPort("add")
 	said, err := j.disturbRemoval("n3", "is copying", func(*os.Process) { j.powerOff(spare) })
+	blockReplicaPort("del")
 	if err == nil || !strings.Contains(said, "so n3 must stay") {
 		t.Fatalf("the removal succeeds, or says %q", said)
 	}
