@@ -180,3 +180,23 @@ func TestVanishedPollersDoNotHideAnOutage(t *testing.T) {
 	f(pushdapi.UserSilent, "network 10.0.0.0/24")
 	f(pushdapi.UserServed, "")
 }
+
+func TestOutageJustAfterALockoutIsNoTurnover(t *testing.T) {
+	var f fleet
+	f.expect(t, 24, "", silent())
+	f.in.LockedOut = true
+	f.expect(t, 24, "", func(_, _ int, u *pushdapi.SampledUser) { u.Weight = 0 })
+	f.in.LockedOut = false
+	f.expect(t, 4, "", silent())
+	for step := range uint32(10) { // the pings of 25 s go unanswered
+		f.run(1, func(_, _ int, u *pushdapi.SampledUser) {
+			u.Answered = true
+			if u.Hash < 180*step {
+				u.State = pushdapi.UserSilent
+			}
+		})
+	}
+	if hurt, _ := f.Hurt(""); hurt < 850 {
+		t.Errorf("%.0f of 900 users count as hurt", hurt)
+	}
+}

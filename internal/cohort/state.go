@@ -75,8 +75,10 @@ type Input struct {
 	Taking []string // the nodes that take clients
 	// Failing says that most unserved users keep having failures. After a single delay, they only wait to count as
 	// served again.
-	Failing  bool
-	Accepted []ID // the outages that an operator wants to be the usual state
+	Failing bool
+	// LockedOut says that an incident keeps users away, so a cohort that shrinks has not changed its usual size.
+	LockedOut bool
+	Accepted  []ID // the outages that an operator wants to be the usual state
 }
 
 // Next returns the state after one more step.
@@ -99,7 +101,8 @@ func (s *State) Next(in Input) (next State) {
 			c.past.Strikes++
 		default:
 			c.past.Strikes = 0
-			if 2*c.Explained <= c.troubled() { // nothing is learned from another cohort's outage
+			depleted := in.LockedOut && c.Users < c.past.Users
+			if 2*c.Explained <= c.troubled() && !depleted { // nothing is learned from another incident
 				c.learn()
 			}
 		}

@@ -94,6 +94,11 @@ func (a *assessment) assessLogins() {
 	}
 }
 
+// locksOut reports whether an incident keeps many users away, against the operator's will.
+func (e *entry) locksOut() bool {
+	return !e.Acknowledged && e.Share >= fallShare && (e.ID.Kind == kindLogin || e.ID.Kind == kindCut || e.explainsMissingLogins(e.App))
+}
+
 func (e *entry) explainsMissingLogins(app string) bool {
 	effect := effectOf(e.ID.Kind)
 	return effect != nil && effect.beforeLogin && (e.App == "" || e.App == app)
