@@ -70,19 +70,23 @@ func sumChecks(v *View) string {
 		when(missing != nil, "; delivery is unverified on %s: run pushctl check", Names(missing)) + sumTestLogins(v)
 }
 
-func sumTestLogins(v *View) string {
+// testLogins returns the URLs whose latest test login has passed, or those where it has failed.
+func testLogins(v *View, passed bool) []string {
 	impact := v.assessed()
 	if impact == nil || staleAssessment(v) != nil {
-		return ""
+		return nil
 	}
-	var passed, failed []string
+	var urls []string
 	for _, url := range slices.Sorted(maps.Keys(impact.TestLogins)) {
-		if impact.TestLogins[url] {
-			passed = append(passed, url)
-		} else {
-			failed = append(failed, url)
+		if impact.TestLogins[url] == passed {
+			urls = append(urls, url)
 		}
 	}
+	return urls
+}
+
+func sumTestLogins(v *View) string {
+	passed, failed := testLogins(v, true), testLogins(v, false)
 	return when(failed != nil, "; the last test login failed at %s", Names(failed)) +
 		when(passed != nil, "; a test login passed at %s", Names(passed))
 }

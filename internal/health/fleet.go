@@ -203,7 +203,7 @@ func outsideFleet(v *View) []Finding {
 }
 
 func nodesDown(v *View) []Finding {
-	if len(v.Nodes) == 0 && len(v.Keepers) > 0 && len(v.Unseen) == 0 {
+	if len(v.Nodes) == 0 && len(v.Keepers) > 0 && len(v.Unseen) == 0 && !soleKeeperStarts(v) {
 		return []Finding{finding("the keepers list no node, so clients cannot connect; start pushd, or see journalctl -u pushd")}
 	}
 	var f Finding

@@ -98,7 +98,7 @@ func Judge(v *View) *Report {
 			state = StateUnknown
 		} else if c.name == Store && (slices.ContainsFunc(v.answered(), opensStore) || storeOf(v).lacksReplica()) {
 			state = StateUnknown
-		} else if c.name == Check && unverified(v) != nil {
+		} else if c.name == Check && (unverified(v) != nil || testLogins(v, false) != nil) {
 			state = StateUnknown
 		} else if c.name == Partitions {
 			state = partitionsState(v, r.Problems)
@@ -120,6 +120,9 @@ func unseen(v *View) []string {
 	all := append(append([]string{}, v.Unseen...), staleAssessment(v)...)
 	if v.KeepersErr != "" && !soleKeeperStarts(v) && keepersUnreachable(v) == nil {
 		all = append(all, fmt.Sprintf("the keepers: the nodes reach them, but this machine does not (%s)", v.KeepersErr))
+	}
+	if len(v.Nodes) == 0 && soleKeeperStarts(v) {
+		all = append(all, "the nodes: their keeper has just started, and does not list them yet")
 	}
 	if v.KeepersRefusal != "" {
 		all = append(all, "the keepers: "+v.KeepersRefusal)
