@@ -40,6 +40,7 @@ type plan struct {
 	users  float64           // the most that the changed nodes have had
 
 	several      bool
+	explicit     bool                                         // a flag asks for a soak, so a single node is judged too
 	needs        func(context.Context, *pushdapi.Client) bool // whether a node lacks the change; nil for all nodes
 	listGateways func() map[string]*pushdapi.Client           // see app.Options.Gateways; nil without --all
 	gateways     map[string]bool                              // all that the plan has seen
@@ -59,11 +60,12 @@ func planSteps(text string) []string {
 
 func readPlan(o *app.Options, c *cli.Context) (u *plan, err error) {
 	u = &plan{Options: o, soak: c.Duration("soak"), steps: planSteps(c.String("plan"))}
+	u.explicit = len(u.steps) > 0 || c.IsSet("soak") || c.IsSet("guard")
 	all := c.Bool("all")
 	switch {
 	case all && c.NArg() > 0:
 		return nil, app.Usagef(c.Command.Name+": the node %s cannot be combined with --all: remove one of them", c.Args().First())
-	case !all && (len(u.steps) > 0 || c.IsSet("soak") || c.IsSet("guard")):
+	case !all && u.explicit:
 		return nil, app.Usagef("%s: --plan, --soak and --guard apply only when several nodes are selected: add --all", c.Command.Name)
 	case len(u.steps) == 0:
 		u.steps = []string{keeperapi.StepAll}
@@ -92,13 +94,15 @@ func readPlan(o *app.Options, c *cli.Context) (u *plan, err error) {
 	return u, err
 }
 
+func (u *plan) isJudged() bool { return u.several || u.explicit }
+
 func (u *plan) run(ctx context.Context) error {
 	for i := range u.steps {
 		if err := u.step(ctx, i); err != nil {
 			return u.stopped(err)
 		}
 	}
-	if doubt := canary.Unjudged(u.users, u.soak); u.several && doubt != "" {
+	if doubt := canary.Unjudged(u.users, u.soak); u.isJudged() && doubt != "" {
 		fmt.Fprintln(u.Err, doubt)
 	}
 	return nil
@@ -119,7 +123,7 @@ func (u *plan) step(ctx context.Context, i int) error {
 			return err
 		}
 	}
-	if !u.several || !tried || len(u.nodes) == 0 {
+	if !u.isJudged() || !tried || len(u.nodes) == 0 {
 		return nil
 	}
 	fmt.Fprintf(u.Err, "step %d of %d: %d of %d nodes %s; comparing metrics in %s\n", i+1, len(u.steps), len(u.were), len(u.nodes), u.gets, u.soak)

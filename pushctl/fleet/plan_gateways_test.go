@@ -73,3 +73,15 @@ func TestPlanFollowsTheFleet(t *testing.T) {
 	check("", func(f *scalingFleet) { f.stop("m2") }, "m1", "m2")
 	check("a b", func(f *scalingFleet) { f.stop("a") }, "a", "nothing shows that the change works")
 }
+
+func TestSingleNodeIsJudgedOnRequest(t *testing.T) {
+	for _, explicit := range []bool{false, true} {
+		f := &scalingFleet{t: t, servers: map[string]*httptest.Server{}}
+		var said strings.Builder
+		p := &plan{Options: &app.Options{Env: &app.Env{Err: &said}}, steps: []string{"1", "all"}, explicit: explicit, nodes: []*pushdapi.Client{f.start("m1")},
+			change: func(context.Context, *pushdapi.Client, *pushdapi.Stats) error { return nil }}
+		if err := p.run(t.Context()); err != nil || strings.Contains(said.String(), "comparing metrics") != explicit || strings.Contains(said.String(), "not tested") != explicit {
+			t.Errorf("explicit %v: got %q and %v", explicit, &said, err)
+		}
+	}
+}

@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,7 +23,7 @@ func Restart(e *app.Env) *cli.Command {
 		UsageText: "pushctl restart [NODE] [--rate N/s]\npushctl restart --all [--plan STEPS --soak TIME] [--guard EXPR]",
 		Description: `Use this command to change settings that "pushctl upgrade" cannot change, such as the number of event loops. A node with an invalid configuration is not restarted.
 
-With --all, the nodes restart one at a time. Before moving on, pushctl waits until the restarted node has reconnected to the keepers, the other nodes and the store. It also waits until that node's replica of the store has caught up. The flags --plan and --guard work as they do in "pushctl upgrade". Afterwards, run "pushctl rebalance" to spread the clients evenly.
+With --all, the nodes restart one at a time. Before moving on, pushctl waits until the restarted node has reconnected to the keepers, the other nodes and the store. It also waits until that node's replica of the store has caught up, and during a new lockout of many users. The flags --plan and --guard work as they do in "pushctl upgrade". Afterwards, run "pushctl rebalance" to spread the clients evenly.
 
   pushctl restart gw-1
   pushctl restart --all --plan 1,10%,all --rate 2000/s`,
@@ -71,6 +72,9 @@ func (r *restart) one(ctx context.Context, node *pushdapi.Client, was *pushdapi.
 	case err != nil:
 		return err
 	}
+	if err := r.awaitLogins(ctx, node.Stats); err != nil {
+		return err
+	}
 	d := drain{Progress: app.Progress{Options: r.Options}, node: node, name: table.Safe(was.Node), once: true}
 	if _, err := d.run(ctx, pushdapi.DrainOrder{Rate: r.rate}); err != nil {
 		return err
@@ -91,6 +95,44 @@ func (r *restart) one(ctx context.Context, node *pushdapi.Client, was *pushdapi.
 		}
 	}
 	r.done = append(r.done, restarted{was.Node, was.Connections.Total, time.Since(begin).Seconds()})
+	return nil
+}
+
+// awaitLogins holds back the next drain during a lockout that has begun since the first node's restart. Whatever its
+// cause, the drained users could not return. An earlier lockout may be the reason for the restart.
+func (r *restart) awaitLogins(ctx context.Context, stats func(context.Context) (*pushdapi.Stats, error)) error {
+	if len(r.were) == 0 || refusedLogins(r.were[0]) != nil {
+		return nil
+	}
+	progress := app.Progress{Options: r.Options}
+	for begin := time.Now(); ; {
+		is, err := stats(ctx)
+		if err != nil {
+			return err
+		}
+		incident := refusedLogins(is)
+		if incident == nil || incident.Severity != pushdapi.SeverityCritical {
+			return nil
+		}
+		if time.Since(begin) > r.wait {
+			return fmt.Errorf("not drained, because %s: see pushctl status", table.Safe(incident.Message))
+		}
+		progress.Tell("waiting, because " + table.Safe(incident.Message))
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-time.After(drainLook):
+		}
+	}
+}
+
+// refusedLogins returns the fleet's largest incident of refused logins, or nil.
+func refusedLogins(s *pushdapi.Stats) *pushdapi.Incident {
+	for _, incident := range cmp.Or(s.Impact, &pushdapi.Impact{}).Incidents {
+		if incident.Code == "connects_refused" {
+			return &incident
+		}
+	}
 	return nil
 }
 
