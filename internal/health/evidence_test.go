@@ -3,6 +3,7 @@ package health
 import (
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
@@ -13,6 +14,23 @@ func TestCrashLoopNamesALackOfMemory(t *testing.T) {
 	if got := crashLoop(s, nil); !strings.Contains(got, "out of memory") {
 		t.Errorf("got %q", got)
 	}
+}
+
+func TestTwoCrashesWithinAMinuteAreALoop(t *testing.T) {
+	f := func(crashes int, between, uptime time.Duration, want bool) {
+		t.Helper()
+		s := &stats{Crashes: crashes, State: "serving", UptimeSeconds: uptime.Seconds()}
+		s.CrashInterval = between
+		if got := crashLoop(s, nil); (got != "") != want {
+			t.Errorf("%d crashes, %v apart, %v ago: got %q", crashes, between, uptime, got)
+		}
+	}
+	f(1, 0, time.Second, false)
+	f(2, 40*time.Second, time.Second, true)
+	f(2, 40*time.Second, 79*time.Second, true)
+	f(2, 40*time.Second, 80*time.Second, false)
+	f(2, 5*time.Minute, time.Second, false)
+	f(3, 5*time.Minute, time.Second, true)
 }
 
 func TestBackEndRespondsOnlyAfterAnEvent(t *testing.T) {

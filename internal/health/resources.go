@@ -14,7 +14,7 @@ const (
 	CrashWindow = 15 * time.Minute
 )
 
-// crashProofMin is the shortest run that ends a crash loop.
+// crashProofMin is the shortest run that ends a crash loop. A shorter run between two crashes begins one.
 const crashProofMin = time.Minute
 
 // packetLoss also looks at all connections, because a few clients on bad networks may be the only busy ones.
@@ -39,7 +39,8 @@ func crashLoop(s, _ *pushdapi.Stats) string {
 		return fmt.Sprintf("crashed or was killed %d times in %g minutes, and probably ran out of memory (%s on the machine in between); raise the memory limit of %s",
 			s.Crashes, CrashWindow.Minutes(), units.Plural(s.OOMKills, "OOM kill"), units.Bytes(s.MemoryLimit.MaxBytes))
 	}
-	return when(s.Crashes > CrashesMax, "crashed or was killed %d times in %g minutes, and lost its clients each time; check its log and the OOM killer", s.Crashes, CrashWindow.Minutes())
+	shortRun := s.CrashInterval > 0 && s.CrashInterval < crashProofMin
+	return when(s.Crashes > CrashesMax || shortRun, "crashed or was killed %d times in %g minutes, and lost its clients each time; check its log and the OOM killer", s.Crashes, CrashWindow.Minutes())
 }
 
 // memoryLow ignores a machine that other programs have filled, because the OOM killer picks the largest process.
