@@ -45,6 +45,11 @@ func (c *crowd) record() *testdelivery.History {
 	}
 	h.Rollbacks = c.h.rollbacks
 	h.Failures = c.monitor.observed()
+	for _, f := range h.Failures {
+		if f.Long { // the node takes its partitions back while its links return
+			h.Takeovers = append(h.Takeovers, testdelivery.Takeover{From: f.To - stallMin - noticeMax, To: f.To})
+		}
+	}
 	return h
 }
 
