@@ -6,6 +6,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"testing"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -167,7 +168,8 @@ func (m *monitor) observed() []testdelivery.Failure {
 	return all
 }
 
-// extendCause makes the latest failure that explains a broken link last as long, and reports whether there is one.
+// extendCause blames a broken link on the node with the latest failure that explains it, and reports whether there is
+// one. All such failures of that node last as long as the link is broken.
 func extendCause(failures []testdelivery.Failure, b brokenLink) bool {
 	var cause *testdelivery.Failure
 	for i, f := range failures {
@@ -175,8 +177,21 @@ func extendCause(failures []testdelivery.Failure, b brokenLink) bool {
 			cause = &failures[i]
 		}
 	}
-	if cause != nil {
-		cause.To = max(cause.To, b.to)
+	for i, f := range failures {
+		if b.explainedBy(f) && f.Node == cause.Node {
+			failures[i].To = max(f.To, b.to)
+		}
 	}
 	return cause != nil
+}
+
+func TestFailureLastsUntilTheLinkWorksDespiteALaterStall(t *testing.T) {
+	const s = time.Second
+	failures := []testdelivery.Failure{{Node: 2, To: 36 * s}, {Node: 2, From: 40 * s, To: 42 * s}, {Node: 0, From: 10 * s, To: 12 * s}}
+	extendCause(failures, brokenLink{ends: [2]int{0, 2}, from: 3 * s, to: 41 * s})
+	for i, want := range []time.Duration{41 * s, 42 * s, 12 * s} {
+		if failures[i].To != want {
+			t.Errorf("failure %d ends at %v, want %v", i, failures[i].To, want)
+		}
+	}
 }
