@@ -39,7 +39,7 @@ func TestGatewaysUnderFaults(t *testing.T) {
 		g.lan.Host(host)
 	}
 	hosts := append([]string{"n1", "n2", "n3"}, g.pool...)
-	t.Cleanup(func() { g.endSuccessors(hosts...) })
+	defer g.endSuccessors(hosts...) // before the cleanup of an upgraded gateway, which would wait for its successor
 	for _, host := range hosts {
 		g.clients[host] = g.pinClient(host)
 	}
