@@ -172,6 +172,11 @@ func (g *scalingGroup) awaitEvacuation(gateways []*node) {
 
 func (g *scalingGroup) readdress() {
 	n, to := g.choose(1, "readdress")[0], g.freeHost()
+	// A new gateway that is killed just after it has got its knobs takes them for the cause, and reverts them.
+	testlan.Eventually(g.t, "the knobs of "+n.id+" are past their probation", func() bool {
+		saved, err := os.ReadFile(n.state + "/var/lib/pushd/knobs.json")
+		return err == nil && !strings.Contains(string(saved), "young_ms")
+	})
 	g.end(n, syscall.SIGKILL)
 	g.gateways = append(g.gateways, g.bootRoot(to, n.state))
 }
