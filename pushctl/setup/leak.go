@@ -111,7 +111,8 @@ func (r *revocation) lines() []string {
 			"  the TLS key of your domain, with pushctl rotate certificate",
 			"  the keys and secrets in these items of pushctl config: "+strings.Join(configitem.WithSecrets, ", "),
 			"  the key that signs client tokens, and the API tokens of back ends and operators, which any gateway may have seen",
-			"Then put the output of pushctl invite --gateway into your launch template.")
+			"Then run pushctl restart --all, because open connections keep their rights.",
+			"Last, put the output of pushctl invite --gateway into your launch template.")
 	case len(r.Gateways) > 0:
 		return append(lines, gatewayRights, "If the token has leaked, run: pushctl invite revoke "+r.Revoked+" --remove")
 	}
