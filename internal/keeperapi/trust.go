@@ -121,6 +121,8 @@ type Enrolled struct {
 	// BackupPassphrase is only for a host with a keeper. It is empty if each host of the fleet has its own.
 	BackupPassphrase string `json:"backup_passphrase,omitempty"`
 	Gateway          bool   `json:"gateway,omitempty" added:"7"`
+	// KeysReplaced says that the item "token_keys" has replaced the keys in Settings, which may have leaked.
+	KeysReplaced bool `json:"keys_replaced,omitempty" added:"8"`
 }
 
 // The programs of a host that have a certificate.

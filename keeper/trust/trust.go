@@ -169,6 +169,7 @@ func (s *Service) enrolled(hash string) (*keeperapi.Enrolled, error) {
 	} else {
 		out.NodeSettings = string(s.cfg.State.Item(configitem.Settings))
 		out.HostSettings = s.oldestSettings(t)
+		out.KeysReplaced = s.cfg.State.Item(configitem.TokenKeys) != nil
 	}
 	var err error
 	if out.Node.Cert, err = pki.Issue(t.CA.Current, host.Applicant, keeperapi.PartNode, s.cfg.Now().Go()); err == nil && host.Keeper {

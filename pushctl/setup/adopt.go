@@ -111,7 +111,7 @@ func (h *host) adoptedConfig(generated string) string {
 	a := h.adopted
 	values, _ := configitem.ParseValues([]byte(generated)) // nodeConfig writes valid TOML
 	maps.DeleteFunc(values, func(key string, _ any) bool {
-		return key == "listen" || h.keepsAuth() && (strings.HasPrefix(key, "auth.") || strings.HasPrefix(key, "knobs."))
+		return key == "listen" || h.keepsAuth() && (key == "require_config" || strings.HasPrefix(key, "auth.") || strings.HasPrefix(key, "knobs."))
 	})
 	for key, value := range a.values {
 		replaced := strings.HasPrefix(key, "keeper") || strings.HasPrefix(key, "fleet") || key == "inbox" ||

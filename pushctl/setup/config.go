@@ -103,8 +103,13 @@ func (h *host) nodeConfig(e *keeperapi.Enrolled) string {
 	if h.region != "" {
 		fmt.Fprintf(t, "labels = [%q]\n", regionLabel+h.region)
 	}
+	keys := cmp.Or(e.Settings.JWTKeysURL, h.jwtKeysFile())
+	if e.KeysReplaced {
+		keys = ""
+		fmt.Fprintf(t, "require_config = [%q]\n", configitem.TokenKeys)
+	}
 	h.accessTables(t)
-	t.set("keys", cmp.Or(e.Settings.JWTKeysURL, h.jwtKeysFile()))
+	t.set("keys", keys)
 	if fleet["auth.jwt.audience"] == nil {
 		t.set("audience", e.Settings.JWTAudience)
 	}

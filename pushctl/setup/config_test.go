@@ -26,6 +26,21 @@ func TestNewFileHasOnlyKeysInEffect(t *testing.T) {
 	f("listen = []\nevents.fleet = true", "listen = [':80']\nevents.fleet = false\npresence.groups = ['a']", "presence.groups", "listen events.fleet")
 }
 
+func TestNewHostGetsNoReplacedKeys(t *testing.T) {
+	f := func(e keeperapi.Enrolled, otherHost string, hasKeys bool, required ...string) {
+		t.Helper()
+		text := inherit((&host{}).nodeConfig(&e), otherHost, nil)
+		values, err := configitem.ParseValues([]byte(text))
+		if err != nil || (values["auth.jwt.keys"] != nil) != hasKeys || !slices.Equal(values.List("require_config"), required) {
+			t.Errorf("want keys: %t, and the required items %q; %v\n%s", hasKeys, required, err, text)
+		}
+	}
+	f(keeperapi.Enrolled{}, "", true)
+	f(keeperapi.Enrolled{KeysReplaced: true}, "", false, "token_keys")
+	f(keeperapi.Enrolled{KeysReplaced: true, Settings: keeperapi.FleetSettings{JWTKeysURL: "https://id.example/keys"}}, "", false, "token_keys")
+	f(keeperapi.Enrolled{KeysReplaced: true}, "listen_tls = [':443']", false, "token_keys", "certificates")
+}
+
 func TestPrintedJoinsKeepTheRegion(t *testing.T) {
 	r := initResult{HostTokens: []string{"second", "third"}, OperatorToken: "operator"}
 	r.region = regionIn([]string{"rack=7", "region=eu"})

@@ -278,7 +278,7 @@ func (h *host) install(e *keeperapi.Enrolled) (err error) {
 			return err
 		}
 	}
-	if e.Settings.JWTKeys != "" {
+	if e.Settings.JWTKeys != "" && !e.KeysReplaced {
 		if err := writeConfig(h.jwtKeysFile(), e.Settings.JWTKeys); err != nil {
 			return err
 		}

@@ -22,7 +22,7 @@ func inherit(generated, hostSettings string, fleet configitem.Values) string {
 	before := values.TOML()
 	maps.Copy(values, shared)
 	if len(values.List("listen_tls"))+len(values.List("listen_proxy_tls")) > 0 {
-		values["require_config"] = []string{configitem.Certificates}
+		values["require_config"] = append(values.List("require_config"), configitem.Certificates)
 	}
 	if bytes.Equal(before, values.TOML()) {
 		return generated
