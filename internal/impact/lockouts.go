@@ -114,8 +114,10 @@ func (a *assessment) stoppedFor(logins *series) (steps int) {
 	if steps < quietSteps || steps > len(known)-2 {
 		return 0
 	}
-	users := a.of(key{Kind: kindUsers, App: logins.App}).last(steps + 1)
-	missed, missing := usual*float64(steps), users[0]-users.now()
+	everyone := key{Kind: kindUsers, App: logins.App}
+	users := a.of(everyone).last(steps + 1)
+	present := min(1, users[0]/max(1, a.usualOf(everyone))) // those who left before the stop owe no logins
+	missed, missing := present*usual*float64(steps), users[0]-users.now()
 	abrupt := known[:len(known)-steps].last(lastingSteps).mean() >= usual/2
 	publishing := a.remaining(key{Kind: kindPublished, App: logins.App}) >= 0.5
 	if !abrupt || !publishing || missed < missedMin || missing < max(usersMin, missed/4) || missing > 2*missed {

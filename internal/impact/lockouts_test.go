@@ -83,6 +83,19 @@ func TestLoginsThatStop(t *testing.T) {
 	r.expect(t, 1, none, traffic(200, 20, 100))
 }
 
+// The few users who stay after an event log in so seldom that a minute without a login is no evidence.
+func TestLoginsPauseAfterACrowdHasLeft(t *testing.T) {
+	traffic := func(users, logins uint32) node {
+		return nodeWith("gw-1", users, users).with(key{Kind: kindLogin}, logins, 0).with(key{Kind: kindPublished}, 100, 0)
+	}
+	r := newReplay()
+	r.expect(t, 30, none, traffic(300, 2))
+	r.expect(t, 1, none, traffic(70, 2))
+	for step := range uint32(windowSteps) {
+		r.expect(t, 1, none, traffic(69-step, 0))
+	}
+}
+
 func TestNoticeDoesNotBlameAFewExpiredTokens(t *testing.T) {
 	r, expired := newReplay(), key{Kind: pushdapi.RequestConnect, Reason: "expired"}
 	r.expect(t, 30, none, nodeWith("gw-1", 600, 600))
