@@ -116,7 +116,7 @@ func (a *assessment) stoppedFor(logins *series) (steps int) {
 	}
 	everyone := key{Kind: kindUsers, App: logins.App}
 	users := a.of(everyone).last(steps + 1)
-	present := min(1, users[0]/max(1, a.usualOf(everyone))) // those who left before the stop owe no logins
+	present := min(1, users[0]/max(1, a.usualOf(everyone))) // no logins are expected from users who left earlier
 	missed, missing := present*usual*float64(steps), users[0]-users.now()
 	abrupt := known[:len(known)-steps].last(lastingSteps).mean() >= usual/2
 	publishing := a.remaining(key{Kind: kindPublished, App: logins.App}) >= 0.5
