@@ -41,6 +41,8 @@ type Loops interface {
 	// Queue is like Post, but leaves a sleeping loop asleep until Flush.
 	Queue(loop int, items []reactor.Item) (accepted int)
 	Flush(loop int)
+	// Ended reports whether a loop will never take an item again.
+	Ended(loop int) bool
 }
 
 // Sessions gives access to open connections. All methods but Members call the connection's loop and wait briefly.

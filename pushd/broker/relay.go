@@ -85,9 +85,9 @@ func (r *Relay) Gap(missed func(partition.Name) bool, emptyGroups []string) {
 			}
 		}
 	}
-	for loop, items := range b.items { // a gap is never dropped while the node serves
+	for loop, items := range b.items { // a gap is never dropped while its loop runs
 		for b.items[loop] = nil; len(items) > 0; p.rest(pauseMin) {
-			if items = items[p.Loops.Post(loop, items):]; len(items) == 0 || r.isClosed() {
+			if items = items[p.Loops.Post(loop, items):]; len(items) == 0 || p.Loops.Ended(loop) {
 				break
 			}
 		}

@@ -173,9 +173,3 @@ func (r *Relay) Close() {
 		r.idle.Wait()
 	}
 }
-
-func (r *Relay) isClosed() bool {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	return r.closed
-}

@@ -8,8 +8,10 @@ import (
 
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/broker/brokertest"
+	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/message"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // blockedBegin starts a Begin that must wait, and returns the channel for its result.
@@ -70,6 +72,38 @@ func TestOnlyDifferentLanesRunInParallel(t *testing.T) {
 				t.Errorf("task %d started in second %d, want %d", i, second, want[i])
 			}
 		}
+	})
+}
+
+// A node that stops ends its loops first, and then waits for the goroutines that read its links and its store.
+func TestGapsAndStoredMessagesWaitForBusyLoopsButNotForEndedOnes(t *testing.T) {
+	f := func(what string, post func(*brokertest.Rig)) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			r := brokertest.New(t)
+			r.FakeLoops.SetRoom(0)
+			var returned atomic.Bool
+			go func() {
+				post(r)
+				returned.Store(true)
+			}()
+			if time.Sleep(time.Second); returned.Load() {
+				t.Errorf("%s was dropped for a busy loop", what)
+			}
+			r.FakeLoops.End()
+			if time.Sleep(time.Second); !returned.Load() {
+				t.Errorf("%s still waits for an ended loop", what)
+			}
+		})
+	}
+	f("a gap", func(r *brokertest.Rig) {
+		relay := r.NewRelay()
+		relay.Begin()
+		defer relay.End()
+		relay.Gap(func(partition.Name) bool { return true }, nil)
+	})
+	f("a stored message", func(r *brokertest.Rig) {
+		r.Arrived(&store.Message{To: []byte("bob"), Seq: 1, Data: []byte(`"data":1}`)})
 	})
 }
 

@@ -216,11 +216,11 @@ func (p *Broker) mirrorArrived(m *store.Message, now int64) {
 	p.Tap.Publish(&out)
 }
 
-// hand posts an item to a loop. It retries without limit, unless the node drains.
+// hand posts an item to a loop. It retries without limit, unless the node drains or the loop has ended.
 func (p *Broker) hand(loop int, it reactor.Item) {
 	one := [...]reactor.Item{it}
 	for pause := time.Duration(0); p.Loops.Post(loop, one[:]) == 0; time.Sleep(pause) {
-		if p.draining.Load() {
+		if p.draining.Load() || p.Loops.Ended(loop) {
 			p.arrival.dropped = true
 			if it.Msg != 0 {
 				p.Messages.Release(it.Msg)

@@ -30,6 +30,7 @@ type Loops struct {
 
 	mu    sync.Mutex
 	room  int // items that fit; negative: any number
+	ended bool
 	Hold  bool
 	Quiet bool // keep no record
 	Held  []reactor.Item
@@ -72,6 +73,20 @@ func (l *Loops) Queue(loop int, items []reactor.Item) int { return l.Post(loop, 
 
 // Flush implements broker.Loops.
 func (l *Loops) Flush(int) {}
+
+// Ended implements broker.Loops.
+func (l *Loops) Ended(int) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.ended
+}
+
+// End makes the loops refuse all further items, like those of a node that stops.
+func (l *Loops) End() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.room, l.ended = 0, true
+}
 
 func (l *Loops) settle(it reactor.Item) {
 	if it.Kind == reactor.KindSend {

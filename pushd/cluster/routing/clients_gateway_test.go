@@ -100,6 +100,7 @@ func newGateway(w *workload, p *routing.SimProcess) *gateway {
 type loops struct{ loop reactor.Stepped }
 
 func (loops) Count() int                              { return 1 }
+func (loops) Ended(int) bool                          { return false }
 func (loops) Flush(int)                               {}
 func (l loops) Post(_ int, items []reactor.Item) int  { return l.loop.Queue(items) }
 func (l loops) Queue(_ int, items []reactor.Item) int { return l.loop.Queue(items) }

@@ -106,6 +106,9 @@ func (p *Pool) Queue(loop int, items []reactor.Item) int { return p.All[loop].Qu
 // Flush implements broker.Loops.
 func (p *Pool) Flush(loop int) { p.All[loop].Flush() }
 
+// Ended implements broker.Loops.
+func (p *Pool) Ended(loop int) bool { return p.All[loop].Ended() }
+
 // Each makes every loop call f, and does not wait.
 func (p *Pool) Each(f func(*session.Table)) {
 	for _, l := range p.All {

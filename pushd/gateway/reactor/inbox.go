@@ -140,3 +140,9 @@ func (b *inbox) close() ([]Item, []func()) {
 	b.items, b.calls = nil, nil
 	return items, calls
 }
+
+func (b *inbox) isClosed() bool {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.closed
+}

@@ -214,8 +214,13 @@ func TestTeardownHandsOutWhatIsLeft(t *testing.T) {
 			t.Error("not all taken")
 		}
 		r.loop.inbox.call(func() { calls++ })
+		if r.loop.Ended() {
+			t.Error("a loop that still takes items has ended")
+		}
 	})
-	<-r.done
+	if <-r.done; !r.loop.Ended() {
+		t.Error("a loop that has returned has not ended")
+	}
 	if len(r.items) != n || calls != 1 {
 		t.Fatalf("%d of %d items, %d of 1 calls", len(r.items), n, calls)
 	}

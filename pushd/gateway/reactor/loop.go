@@ -261,6 +261,9 @@ func (l *Loop) Stop() {
 	}
 }
 
+// Ended reports whether the loop refuses all further items and calls. Any goroutine may call it.
+func (l *Loop) Ended() bool { return l.inbox.isClosed() }
+
 // Call runs f on the loop and does not wait for it; false when the loop has ended
 // and f will not run. From any goroutine.
 func (l *Loop) Call(f func()) bool {
