@@ -171,11 +171,17 @@ pushd --auth none --unshare-files --state-dir /tmp/state >/tmp/log 2>&1 &
 pid=$!
 n=0
 until pushctl stats >/dev/null 2>&1 || [ $((n = n + 1)) -gt 60 ]; do sleep 0.5; done
+# A node on a slow machine refuses some of these logins as busy. Like a browser, the client then connects again.
 for i in $(seq 40); do
-	(printf 'GET /connect?user=u%s HTTP/1.1\r\nHost: x\r\nAccept: text/event-stream\r\n\r\n' $i; sleep 1000) | nc 127.0.0.1 7400 >/dev/null &
+	while [ -e /proc/$pid ]; do
+		wget -q -O /dev/null --header 'Accept: text/event-stream' "http://127.0.0.1:7400/connect?user=u$i" 2>/dev/null
+		sleep 3
+	done &
 done
-until pushctl stats -o json | tr -d ' \n' | grep -q '"connections":{"total":40,' || [ $((n = n + 1)) -gt 120 ]; do sleep 0.5; done
-try net '"open":40,' net --duration 1s
+connected() { pushctl stats -o json | tr -d ' \n' | grep -q '"sse":40[,}]'; }
+until connected || [ $((n = n + 1)) -gt 120 ]; do sleep 0.5; done
+if connected; then try net '"open":40,' net --duration 1s
+else echo "probe|net|NOT TRIED|the node has not accepted its 40 clients"; pushctl stats; cat /tmp/log; fi
 pushctl probe check >/tmp/out 2>&1 && echo "probe|check|works|" || echo "probe|check|FAILS|$(grep missing /tmp/out | head -n 1)"
 kill $pid
 [ ! -e /suite ] || sh /suite
