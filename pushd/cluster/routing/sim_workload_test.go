@@ -170,6 +170,9 @@ func (s script) takeovers() (all []testdelivery.Takeover) {
 		if (f.kind == "crash" || f.kind == "restart") && f.length > lease-silence { // the keepers remove the node
 			add(f.at+lease, f.at+lease)
 		}
+		if back := s.keepersBack(f.at + f.length); f.kind != "keepers" && f.length > lease-silence && back > f.at+f.length {
+			add(back, back) // only the keepers bring a removed node back
+		}
 		switch {
 		case f.kind == "keepers":
 		case s.isOrderly(f): // only the start counts
@@ -187,6 +190,16 @@ func (s script) takeovers() (all []testdelivery.Takeover) {
 		}
 	}
 	return all
+}
+
+// keepersBack returns the first time at which the keepers run, from a given time on.
+func (s script) keepersBack(at time.Duration) time.Duration {
+	for _, f := range s.faults {
+		if f.kind == "keepers" && f.at <= at {
+			at = max(at, f.at+f.length)
+		}
+	}
+	return at
 }
 
 func (c *cluster) failures() (all []testdelivery.Failure) {
