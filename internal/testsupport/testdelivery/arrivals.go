@@ -69,7 +69,8 @@ func (h *History) leftWithFailedNode(m *Message) bool {
 	return m.retried() && !m.Stored && h.failed(m.Sent, m.Answered, m.Entries[:len(m.Entries)-1]...)
 }
 
-// checkRepeat permits a message twice on one connection only after a resume with a gap during a takeover.
+// checkRepeat permits a message twice on one connection only after a resume during a takeover, either with a gap
+// or as isLateCopy describes.
 // A later connection can get it again if it is stored,
 // was still being sent to many, was retried, or if the client's position was lost.
 func (c *clientCheck) checkRepeat(earlier, later int, name Name) {
@@ -83,9 +84,18 @@ func (c *clientCheck) checkRepeat(earlier, later int, name Name) {
 	inexact := c.Connections[first.connection].Resumed && c.tookOver(first.At, first.At) && slices.ContainsFunc(c.events[:earlier], func(gap event) bool {
 		return gap.Gap && gap.connection == first.connection && gap.At == first.At
 	})
-	if inexact || e.connection != first.connection && (m.Stored || !name.isUser() || m.retried() || lostPosition) {
+	if inexact || c.isLateCopy(m, &first) || e.connection != first.connection && (m.Stored || !name.isUser() || m.retried() || lostPosition) {
 		c.report.Counts["repeated after a reconnect"]++
 		return
 	}
 	c.messageProblem("duplicate", e.Message, e.At)
+}
+
+// isLateCopy reports whether a client has brought a message from another node, while a failed node's copy was still
+// on its way to the new one. The new node cannot drop that copy if another client of the user may need it.
+func (c *clientCheck) isLateCopy(m *Message, first *event) bool {
+	conn := &c.Connections[first.connection]
+	moved := conn.Resumed && first.connection > 0 && c.Connections[first.connection-1].Node != conn.Node
+	replayed := first.At == conn.From && m.Answered > conn.From
+	return moved && replayed && conn.Shared && c.tookOver(conn.From, conn.From) && c.failed(m.Sent, m.Answered, slices.Concat(m.Entries, m.Owners)...)
 }

@@ -196,6 +196,22 @@ func TestOrderAndDuplicates(t *testing.T) {
 	f(all, "wrong recipient", func(h *History) { h.Messages[2].To = []Name{User(2)} })
 }
 
+func TestLateCopyAfterAMove(t *testing.T) {
+	f := checkOf(t)
+	const seen = "0 1 resume@35 2 2@36 3 4 5"
+	conditions := []func(*History){
+		down(entry),
+		func(h *History) { h.Messages[2].Answered = 37 },
+		func(h *History) { h.Takeovers = []Takeover{{30, 40}} },
+		func(h *History) { h.Clients[0].Connections[1].Shared = true },
+	}
+	f(seen, "", conditions...)
+	for i := range conditions {
+		f(seen, "duplicate", slices.Delete(slices.Clone(conditions), i, i+1)...)
+	}
+	f("0 1 resume@34 2@35 2@36 3 4 5", "duplicate", conditions...) // the first copy was not replayed
+}
+
 func TestOldRelease(t *testing.T) {
 	f := checkOf(t)
 	old := func(h *History) { h.OldRelease = true }

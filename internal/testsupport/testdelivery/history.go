@@ -102,6 +102,7 @@ type Connection struct {
 	Node     int
 	From, To time.Duration
 	Resumed  bool // the client sent a position
+	Shared   bool // the node has had an earlier connection of the user, which may belong to another client
 	Frames   []Frame
 
 	Unpositioned []Name // the groups of Client.Replayed for which the client had no position

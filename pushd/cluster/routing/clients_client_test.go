@@ -64,6 +64,7 @@ func (cl *client) connect(g *gateway) {
 	if cl.subscribed != "" && (cl.groupPos == "" || cl.outdated) {
 		c.record.Unpositioned = append(unpositioned, recordName(true, cl.subscribed))
 	}
+	c.record.Shared, g.users[cl.user] = g.users[cl.user], true
 	cl.current = c
 	g.connections = append(g.connections, c)
 	g.process.Do(func() { g.accept(c, fds[1]) })

@@ -66,13 +66,14 @@ type gateway struct {
 	tasks       []func()
 	events      []func() // for the next iteration of the loop
 	connections []*connection
+	users       map[string]bool // that have connected so far
 	ticks       int
 	draining    bool
 	stopHandOn  func()
 }
 
 func newGateway(w *workload, p *routing.SimProcess) *gateway {
-	g := &gateway{w: w, process: p, stopHandOn: func() {}}
+	g := &gateway{w: w, process: p, users: map[string]bool{}, stopHandOn: func() {}}
 	k, self, clock := w.knobs, p.Self(), reactor.NewClock()
 	g.inbox = w.store.open(g)
 	config := fleet.Config{Node: self.Name, Epoch: self.Epoch, Knobs: k.fleet}
