@@ -17,6 +17,7 @@ const (
 	routineRepeats = 2    // of a routine failure, for each user in 20 s
 	strayPart      = 0.12 // of effect.shareMin: so many users are expected to have any failure
 	openPart       = 0.75 // of effect.shareMin, down to which an incident continues
+	namedPart      = 0.75 // of the refused users, which the list must have to tell whether they return
 	zMin           = 4    // see chance.Threshold
 	proofsMax      = 10   // successes that prove a recovery, however many users were hurt
 )
@@ -117,7 +118,7 @@ func (a *assessment) assessFailures() {
 	groups := map[key][]*series{}
 	for _, e := range a.open {
 		for _, k := range e.Failures {
-			a.at(k)
+			e.GaveUp += a.at(k).forgotten
 		}
 	}
 	for _, s := range a.sorted() {
@@ -165,6 +166,7 @@ func (a *assessment) assessFailure(id key, e *effect, failures []*series) {
 	if e.beforeLogin || id.Kind == pushdapi.RequestCommand || id.Kind == pushdapi.RequestTest { // such attempts may just stop
 		open.Needed = max(open.Needed, min(proofsMax, max(1, h.failed/2)))
 	}
+	open.Named = open.Named || e.beforeLogin && a.listed(open) >= namedPart*h.failed
 	describeFailure(open, e, h, risen, steps)
 	open.Evidence += a.contrast(open, e)
 	a.describeUnsent(open, h)

@@ -28,6 +28,9 @@ func (a *assessment) listUsers(before lockout.List, readings []Reading) lockout.
 		}
 		a.at(k).listed = users
 	}
+	for cause, users := range before.Forgotten(list).Count() {
+		a.at(key{Kind: cause.Kind, App: cause.App, Reason: cause.Reason}).forgotten = users
+	}
 	return list
 }
 

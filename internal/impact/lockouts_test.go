@@ -56,6 +56,36 @@ func TestIncidentLastsWhileItsUsersAreListed(t *testing.T) {
 	r.expect(t, 6, none, quiet)
 }
 
+// 40 of 400 users are refused, while 70 others leave of their own accord.
+func TestIncidentEndsWhenItsOwnUsersAreBack(t *testing.T) {
+	signature := key{Kind: pushdapi.RequestConnect, Reason: "signature"}
+	traffic := func(users uint32, attempts []lockout.Attempt) node {
+		n := nodeWith("gw-1", users, users).with(key{Kind: pushdapi.RequestConnect}, 5, 0).with(key{Kind: kindPublished}, 100, 0)
+		n.Attempts = lockout.Report{"": {All: attempts}}
+		return n
+	}
+	var refusals, logins []lockout.Attempt
+	for user := range uint32(40) {
+		refusals = append(refusals, lockout.Attempt{User: user + 1, Kind: signature.Kind, Reason: signature.Reason})
+		logins = append(logins, lockout.Attempt{User: user + 1})
+	}
+	f := func(refusals []lockout.Attempt, after node, want string) {
+		t.Helper()
+		r := newReplay()
+		r.expect(t, 30, none, traffic(400, nil))
+		r.expect(t, 9, "about 40 of .* users cannot log in", traffic(330, refusals).with(signature, 40, 40))
+		r.restart(t)
+		r.expect(t, 60, want, after)
+	}
+	const stillOpen = "70 of the usual 400 users are missing"
+	f(refusals, traffic(330, logins), none)
+	f(refusals, traffic(330, nil), stillOpen) // they have given up
+	f(nil, traffic(330, logins), stillOpen)   // their requests have named no user
+	rolledBack := traffic(330, nil)
+	rolledBack.Attempts = nil
+	f(refusals, rolledBack, stillOpen)
+}
+
 func TestLoginsThatStop(t *testing.T) {
 	traffic := func(users, logins, published uint32) node {
 		return nodeWith("gw-1", users, users).with(key{Kind: kindLogin}, logins, 0).with(key{Kind: kindPublished}, published, 0)

@@ -26,7 +26,7 @@ func (a *assessment) recovered(e *entry) bool {
 		return false
 	}
 	proven := e.Proven >= e.Needed
-	if slices.ContainsFunc(e.Awaited, func(k key) bool { return !a.returned(k, proven) }) {
+	if slices.ContainsFunc(e.Awaited, func(k key) bool { return !a.returned(e, k, proven) }) {
 		return false
 	}
 	switch {
@@ -43,11 +43,24 @@ func (a *assessment) recovered(e *entry) bool {
 func (a *assessment) await(open *entry, e *effect) {
 	refused := e.beforeLogin && open.ID.Kind != pushdapi.RequestSlowLogin
 	for _, k := range a.fallen() {
-		lockedOut := refused && k.Kind == kindUsers && (open.App == "" || open.App == k.App) && 2*float64(open.Users) >= a.missing(k.App)
+		lockedOut := refused && k.Kind == kindUsers && (open.App == "" || open.App == k.App) && a.accountsForMissing(float64(open.Users), k.App)
 		if lockedOut || k.Kind == pushdapi.RequestPublish && k == (key{Kind: open.ID.Kind, Part: open.ID.Part}) {
 			open.Awaited = include(open.Awaited, k)
 		}
 	}
+}
+
+// accountsForMissing reports whether a number of users is at least half of those that an application is missing.
+func (a *assessment) accountsForMissing(users float64, app string) bool {
+	return 2*users >= a.missing(app)
+}
+
+// listed returns how many users of an incident are known not to have been served since.
+func (a *assessment) listed(e *entry) (users float64) {
+	for _, k := range e.Failures {
+		users += a.at(k).listed
+	}
+	return users
 }
 
 // missing returns how many connections an application has fewer than usual.
@@ -74,10 +87,12 @@ func (a *assessment) describeMissing(e *entry) {
 }
 
 // returned reports whether a fallen success is back. proven says that logins work again.
-func (a *assessment) returned(k key, proven bool) bool {
+func (a *assessment) returned(e *entry, k key, proven bool) bool {
 	switch {
 	case a.known < lastingSteps:
 		return false
+	case k.Kind == kindUsers && proven && e.Named && !a.accountsForMissing(a.listed(e)+e.GaveUp, k.App):
+		return true // the refused users are back, and others have left meanwhile
 	case k.Kind == kindUsers: // after a long outage, the time of day may have fewer users and fewer messages
 		published, delivered := a.remaining(key{Kind: kindPublished, App: k.App}), a.remaining(key{Kind: kindDelivered, App: k.App})
 		return a.isBack(k) || proven && published > 0 && min(delivered, a.remaining(k)) >= (1-fallShare)*published

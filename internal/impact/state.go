@@ -53,6 +53,8 @@ type entry struct {
 	Needed       float64 `json:"needed,omitempty"`   // successes that would prove a recovery
 	Proven       float64 `json:"proven,omitempty"`   // successes since the last failure
 	Quiet        bool    `json:"quiet,omitempty"`    // the failures have stopped
+	Named        bool    `json:"named,omitempty"`    // State.Lockouts has had most of its users
+	GaveUp       float64 `json:"gave_up,omitempty"`  // users who have left that list without a login
 	Acknowledged bool    `json:"acknowledged,omitempty"`
 }
 

@@ -95,6 +95,7 @@ type series struct {
 	counts         counts // of windowSteps
 	users          pushdapi.Numbers
 	listed         float64 // users who have not been served since; see package lockout
+	forgotten      float64 // users who have left that list in this step, although they were not served
 	source, detail string
 	nodes          []string // that have counted something recently
 }

@@ -150,6 +150,16 @@ func (u *users) resample(reported Attempts, limit int) {
 	}
 }
 
+// Forgotten returns the refused users whom the next list drops without having seen their login.
+func (l List) Forgotten(next List) List {
+	forgotten := List{}
+	for app, u := range l {
+		u.Entries = slices.DeleteFunc(slices.Clone(u.Entries), func(e entry) bool { return !e.isRefusal() || next != nil && e.Idle < refusalSteps })
+		forgotten[app] = u
+	}
+	return forgotten
+}
+
 // Cause is the latest failure of some users. Kind and Reason are empty for stuck users.
 type Cause struct{ App, Kind, Reason string }
 
