@@ -14,6 +14,7 @@ type greeting struct {
 
 	announcesSharing   bool // it runs release 0.5.0 or later; see sharing
 	broadcastsDirectly bool // it runs release 0.6.0 or earlier, whose broadcasts pass through no owner
+	answersBounces     bool // it runs a release after 0.7.0; see awaitBounce
 
 	firstHello, helloSent, helloReceived uint64 // serials
 }
@@ -29,6 +30,7 @@ type hello struct {
 	announcesSharing bool
 	shared           []byte // a partition.Set
 	ordersBroadcasts bool
+	answersBounces   bool
 }
 
 func readHello(r *reader, now time.Duration) hello {
@@ -44,6 +46,7 @@ func readHello(r *reader, now time.Duration) hello {
 		h.shared = r.Bytes()
 	}
 	h.ordersBroadcasts = r.More() && r.Bool()
+	h.answersBounces = r.More() && r.Bool()
 	return h
 }
 
@@ -61,6 +64,7 @@ func (n *Node) greet(p *peer) {
 	w.bool(p.outnumbered)
 	w.bytes(n.sharing.ownBytes())
 	w.bool(true) // ordersBroadcasts
+	w.bool(true) // answersBounces
 	n.send(p, w, true)
 	n.statuses.greet(p)
 	p.outage, p.outnumbered = outage{}, false
@@ -90,6 +94,7 @@ func (n *Node) onHello(from *peer, r *reader) {
 	from.current, from.previous = h.current, !h.current
 	from.announcesSharing = h.announcesSharing
 	from.broadcastsDirectly = !h.ordersBroadcasts
+	from.answersBounces = h.answersBounces
 	n.sharing.merge(h.shared)
 	n.losses.markOutdated(from, h.outage)
 	from.outdated = outage{}

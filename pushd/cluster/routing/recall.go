@@ -222,7 +222,7 @@ func (ow *owner) bypassesOwner(name partition.Name) bool {
 		}) {
 			gateway.bouncedAt = now // that entry node may not have read the bounce yet
 		}
-		return gateway.bouncedAt > now-ow.orderWait()
+		return gateway.bouncing > 0 || gateway.bouncedAt > now-ow.orderWait()
 	})
 }
 

@@ -29,6 +29,9 @@ type flight struct {
 	requests int     // to the owner and to gateways, without an answer
 	answer   *Answer // of the owner; nil if that request has failed
 	direct   *Counts // of the gateways that got messages directly
+
+	sending int      // of the requests, those to gateways
+	awaited []uint64 // the serials of the owner's requests that wait for those
 }
 
 // resendSilences is the age, in units of Limits.Silence, beyond which a message is not sent again.
@@ -119,6 +122,46 @@ func (ow *owner) bounce(f *fanOut, gateway *peer, which []int) {
 		w.uint(uint64(i))
 	}
 	ow.send(f.from, w, true)
+	ow.awaitBounce(f, gateway)
+}
+
+// awaitBounce asks the entry node to report the end of the direct delivery, if it can. A slow link can delay that
+// delivery for many seconds, and a recall must not overtake it.
+func (ow *owner) awaitBounce(f *fanOut, gateway *peer) {
+	entry := f.from
+	if entry.state.Down() || ow.byName[entry.Name] != entry || entry != ow.self && !entry.answersBounces {
+		return
+	}
+	gateway.bouncing++
+	w := writer{kindAwait}
+	w.uint(ow.requests.ask(entry, nil, func(*Answer) {
+		gateway.bouncing--
+		gateway.bouncedAt = ow.host.Now() // a marker may follow
+	}))
+	w.uint(f.batch.Serial)
+	ow.send(entry, w, false)
+}
+
+func (en *entry) onAwait(from *peer, r *reader) {
+	serial, q := r.Uint(), en.requests.find(r.Uint())
+	switch {
+	case r.Failed():
+	case q != nil && q.to == from && q.flight != nil && q.flight.sending > 0:
+		q.flight.awaited = append(q.flight.awaited, serial)
+	default:
+		en.sendAnswer(from, &Answer{Serial: serial}, false)
+	}
+}
+
+func (en *entry) endDirectDelivery(f *flight) {
+	f.sending--
+	if f.sending == 0 {
+		for _, serial := range f.awaited {
+			en.sendAnswer(f.owner, &Answer{Serial: serial}, false)
+		}
+		f.awaited = nil
+	}
+	en.endRequestOf(f)
 }
 
 func (en *entry) onBounce(from *peer, r *reader) {
@@ -158,9 +201,10 @@ func (en *entry) sendDirectly(f *flight, gateway *peer, which []int) {
 		} else {
 			f.direct.add(&a.Counts)
 		}
-		en.endRequestOf(f)
+		en.endDirectDelivery(f)
 	}
 	f.requests++
+	f.sending++
 	if gateway == nil || gateway.state.Down() || !gateway.current || gateway != en.self && gateway.Link.Full() {
 		done(nil)
 		return
