@@ -40,6 +40,9 @@ func (r *raftLog) Accept(_ string, l hclog.Level, msg string, args ...any) {
 // streamEnded tells an error of raft's readers when we close their streams, as
 // at each stop: nothing is wrong then.
 func streamEnded(arg any) bool {
+	if wrapper, ok := arg.(interface{ Cause() error }); ok { // the errors of raft's codec have no Unwrap method
+		arg = wrapper.Cause()
+	}
 	err, ok := arg.(error)
 	return ok && errors.Is(err, net.ErrClosed)
 }

@@ -6,8 +6,10 @@ import (
 	"net"
 	"strings"
 	"testing"
+	"testing/iotest"
 
 	"github.com/hashicorp/go-hclog"
+	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
 )
 
@@ -35,6 +37,8 @@ func TestLog(t *testing.T) {
 	f(slog.LevelInfo, func(l hclog.Logger) { l.Named("x").Error("m") }, "level=ERROR msg=m")
 	ended := &net.OpError{Op: "read", Err: net.ErrClosed}
 	f(slog.LevelInfo, func(l hclog.Logger) { l.Error("m", "error", ended) }, "")
+	decoding := codec.NewDecoder(iotest.ErrReader(ended), &codec.MsgpackHandle{}).Decode(new(raft.AppendEntriesResponse))
+	f(slog.LevelInfo, func(l hclog.Logger) { l.Error("m", "error", decoding) }, "")
 	f(slog.LevelInfo, func(l hclog.Logger) { l.Error("m", "error", io.EOF) }, "level=ERROR msg=m error=EOF")
 }
 
