@@ -40,7 +40,7 @@ type peer struct {
 
 	// owner
 	follows   bool          // it has followed a partition here
-	bouncedAt time.Duration // the last message for it that was bounced
+	bouncedAt time.Duration // when a message for it was last bounced, or its direct delivery ended
 	bouncing  int           // bounces for it whose direct delivery has not ended
 	inOrder   bool          // this process has seen all its flights that are still open
 	bypassed  set           // gateways for which its messages bounce

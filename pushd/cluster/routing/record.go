@@ -11,7 +11,7 @@ const (
 	kindSuspect     byte = 'X' // a member that does not respond
 	kindMarkers     byte = '2' // see markers.write
 	kindBounce      byte = '3' // serial of a publish record, a gateway, whether it is reachable again, indexes of messages
-	kindAwait       byte = '7' // serial, serial of a publish record; answered when its bounced messages have an outcome
+	kindAwait       byte = '7' // serial, then the serial of the publish record whose bounced messages the owner waits for
 	kindShared      byte = '6' // serial, partitions whose users may share a connection
 	kindFollow      byte = 'F' // serial, then per partition: ID, names, rooms with their users and info
 	kindUnfollow    byte = 'U' // serial, partitions

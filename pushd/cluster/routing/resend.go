@@ -30,8 +30,8 @@ type flight struct {
 	answer   *Answer // of the owner; nil if that request has failed
 	direct   *Counts // of the gateways that got messages directly
 
-	sending int      // of the requests, those to gateways
-	awaited []uint64 // the serials of the owner's requests that wait for those
+	sending int      // direct deliveries that have not ended
+	awaited []uint64 // serials of the owner's await records, which are answered when sending reaches 0
 }
 
 // resendSilences is the age, in units of Limits.Silence, beyond which a message is not sent again.
