@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -464,7 +465,8 @@ func TestDiskFull(t *testing.T) {
 	if err := unix.Mount("tmpfs", dir, "tmpfs", 0, "size=4m"); err != nil {
 		t.Skipf("a small disk of its own is not allowed here: %v", err)
 	}
-	defer unix.Unmount(dir, 0)
+	t.Cleanup(func() { unix.Unmount(dir, 0) }) // after the recordings have been closed
+	checkKept(t, dir+"/small.tee", WriterOptions{FreeMin: 4<<20 - 50_000}, busyStory(2000))
 	batches := story(1)
 	for i := range 10 {
 		batches = append(batches, big(i, 1<<20))
@@ -506,4 +508,56 @@ func TestRoomToBeginWith(t *testing.T) {
 	f(dir+"/b.tee", 1, true)
 	f(dir+"/c.tee", 1<<60, false)
 	f(dir+"/nowhere/d.tee", 1, false)
+}
+
+// A recording that reaches a limit contains exactly the batches that Write has accepted, also if the limit is
+// smaller than the first second of traffic.
+func TestRecordingKeepsWhatItAcceptedUntilALimit(t *testing.T) {
+	batches := busyStory(2000)
+	for limit := int64(1000); limit < 150_000; limit += limit / 8 {
+		path := filepath.Join(t.TempDir(), "r"+FileEnd)
+		checkKept(t, path, WriterOptions{BytesMax: limit}, batches)
+		if info, err := os.Stat(path); err != nil || info.Size() > limit || info.Size() < limit-400 {
+			t.Errorf("with a limit of %d bytes, the file is %+v, %v", limit, info, err)
+		}
+	}
+}
+
+func TestSizeLimitBelowTheFirstBatch(t *testing.T) {
+	w, err := Create(filepath.Join(t.TempDir(), "r"), WriterOptions{BytesMax: 100})
+	if err != nil {
+		t.Fatal(err)
+	}
+	fullAfter(t, w, story(1), "the size limit of 100 bytes is too small")
+}
+
+// busyStory returns batches that are 1 ms apart, and hardly compress.
+func busyStory(n int) [][]byte {
+	random := rand.NewChaCha8([32]byte{})
+	batches, data := story(1), make([]byte, 100)
+	for i := range int64(n) {
+		var b Batch
+		random.Read(data)
+		b.In(100*second+(i+1)*int64(time.Millisecond), 1, data)
+		batches = append(batches, slices.Clone(b.Seal()))
+	}
+	return batches
+}
+
+// checkKept writes batches until the recording is full, and compares the file with the batches that were accepted.
+func checkKept(t *testing.T, path string, o WriterOptions, batches [][]byte) {
+	t.Helper()
+	w, err := Create(path, o)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := w.Room(); err != nil {
+		t.Fatal(err)
+	}
+	accepted := slices.IndexFunc(batches, func(b []byte) bool { return w.Write(b) != nil })
+	if accepted < 1 {
+		t.Fatalf("%+v: the first refused batch is %d", o, accepted)
+	}
+	fullAfter(t, w, batches, "are intact")
+	equal(t, fmt.Sprintf("%+v", o), words(t, open(t, path)), wordsOf(t, batches[:accepted]))
 }

@@ -48,6 +48,8 @@ type Writer struct {
 	before int64 // bytes of the files before
 	index  []entry
 
+	diskLeft int64 // bytes that FreeMin still allowed when the disk was last checked
+
 	block blockHead
 	raw   []byte // of the block that is collected
 	out   []byte
@@ -105,6 +107,7 @@ func escape(s string) string {
 // Write takes one sealed batch, or Magic, which is left out: a Writer may stand
 // where a stream is written. The first batch must begin with the record Head.
 // After an error nothing more is taken; what was written before can be read.
+// Blocks get smaller near a limit, so that only the batch that exceeds it is refused.
 func (w *Writer) Write(b []byte) error {
 	if w.ended != nil {
 		return w.ended
@@ -122,7 +125,7 @@ func (w *Writer) Write(b []byte) error {
 		}
 	}
 	h := &w.block
-	if h.batches > 0 && (len(w.raw)+len(b) > BlockMax || max(h.last, last)-min(h.first, first) > blockTime) {
+	if h.batches > 0 && (len(w.raw)+len(b) > BlockMax || max(h.last, last)-min(h.first, first) > blockTime || !w.fits(len(w.raw)+len(b))) {
 		if err := w.Flush(); err != nil {
 			return err
 		}
@@ -133,10 +136,16 @@ func (w *Writer) Write(b []byte) error {
 	h.first, h.last = min(h.first, first), max(h.last, last)
 	h.batches++
 	h.records += records
-	if w.raw = append(w.raw, b...); len(w.raw) >= blockBytes {
+	if w.raw = append(w.raw, b...); len(w.raw) >= blockBytes || !w.fits(len(w.raw)) {
 		return w.Flush()
 	}
 	return nil
+}
+
+// fits reports whether a block of raw bytes stays within the limits, even if it does not compress and starts a new file.
+func (w *Writer) fits(raw int) bool {
+	need := int64(blockHeadBytes+w.enc.MaxEncodedSize(raw)) + indexBytes(len(w.index)) + fileHeadBytes + int64(len(w.head)) + indexBytes(1)
+	return (w.o.FreeMin == 0 || need <= w.diskLeft) && (w.o.BytesMax == 0 || w.Bytes()+need <= w.o.BytesMax)
 }
 
 // begin takes over whose traffic it is.
@@ -208,12 +217,21 @@ func (w *Writer) room() error {
 		need += fileHeadBytes + int64(len(w.head))
 	}
 	if most := w.o.BytesMax; most > 0 && w.Bytes()+need > most {
+		if w.Bytes() == 0 {
+			return fmt.Errorf("%w: the size limit of %d bytes is too small, because the start of the recording needs %d: raise the limit", ErrFull, most, need)
+		}
 		return w.full("the size limit of %d bytes was reached", most)
 	}
 	if w.o.FreeMin == 0 {
 		return nil
 	}
-	return w.disk(need)
+	// A block that fitted at the last check has been accepted. If the disk has filled since, the next batch is refused.
+	accepted := need <= w.diskLeft
+	err := w.disk(need)
+	if accepted && errors.Is(err, ErrFull) {
+		return nil
+	}
+	return err
 }
 
 // Room tells whether the disk has room for a recording to begin with, and that
@@ -230,7 +248,7 @@ func (w *Writer) disk(need int64) error {
 	if err != nil {
 		return fmt.Errorf("check free disk space for %s: %w", w.path, err)
 	}
-	if free < w.o.FreeMin+need {
+	if w.diskLeft = free - w.o.FreeMin - need; w.diskLeft < 0 {
 		return w.full("the disk has %d MiB left, and %d MiB must stay free", free>>20, w.o.FreeMin>>20)
 	}
 	return nil
