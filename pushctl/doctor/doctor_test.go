@@ -239,3 +239,18 @@ func TestTLSHandshakesTakeTheirTime(t *testing.T) {
 	files["sys/fs/cgroup/system.slice/pushd.service/cpu.max"] = "20000 100000\n"
 	f(100_000, Warn)
 }
+
+// A shadow, or a node in a container, can run beside the node that serves this machine's ports.
+func TestTheNodeOnTheDefaultPortsIsExamined(t *testing.T) {
+	for _, port := range []string{"1CE8", "1CE9"} { // 7400 and 7401
+		m := healthy()
+		running(m)
+		m["proc/net/tcp"] += "   0: 0100007F:" + port + " 00000000:0000 0A 00000000:00000000 00:00000000 00000000  0 0 4242 1\n"
+		for _, other := range []string{"proc/12", "proc/99"} {
+			m[other+"/comm"], m[other+"/limits"] = "pushd\n", limits("200", "200")
+		}
+		if f := find(t, Examine(system(m), 1000, false), "descriptors"); f.State != Fine || f.Have != "1,048,576, in the running pushd" {
+			t.Errorf("port %s: %+v", port, f)
+		}
+	}
+}

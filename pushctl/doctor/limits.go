@@ -204,6 +204,12 @@ func localPorts(l *look, p plan) []Finding {
 // listenState is TCP_LISTEN in /proc/net/tcp.
 const listenState = "0A"
 
+// The default ports of pushd.
+const (
+	clientPort  = 7400
+	privatePort = 7401
+)
+
 // ports looks who listens where pushd and the keeper want to.
 func ports(l *look, _ plan) (found []Finding) {
 	inodes, ok := l.listeners()
@@ -213,7 +219,7 @@ func ports(l *look, _ plan) (found []Finding) {
 	for _, p := range []struct {
 		port      int
 		what, key string
-	}{{7400, "clients", "listen"}, {7401, "private", "private"}, {7410, "keeper API", "keeper_api"}, {7411, "keepers", "keeper_raft"}} {
+	}{{clientPort, "clients", "listen"}, {privatePort, "private", "private"}, {7410, "keeper API", "keeper_api"}, {7411, "keepers", "keeper_raft"}} {
 		f := Finding{Check: fmt.Sprintf("port %d", p.port), State: Fine, Have: "free, for " + p.what}
 		if inode := inodes[p.port]; inode != "" {
 			owner := l.owner(inode)

@@ -5,6 +5,7 @@ import (
 	"bytes"
 	"cmp"
 	"io/fs"
+	"slices"
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/procfs"
@@ -19,7 +20,7 @@ type look struct {
 
 func newLook(s System) *look {
 	l := &look{System: s, FS: procfs.FS{FS: s.Root}}
-	l.pushd = cmp.Or(l.process("pushd"), l.process("pushfleetd"))
+	l.pushd = l.findNode()
 	return l
 }
 
@@ -28,15 +29,26 @@ func (l *look) sysctl(name string) (int64, bool) { return l.Number(sysctlFile(na
 
 func sysctlFile(name string) string { return "proc/sys/" + strings.ReplaceAll(name, ".", "/") }
 
-// process returns a process by its name, or nil if none runs.
-func (l *look) process(name string) *procfs.Process {
+// findNode returns the running pushd, or nil. Among several, such as a shadow or the nodes of containers, it prefers
+// the one that listens on the default private or client port.
+func (l *look) findNode() *procfs.Process {
 	all, _ := l.Processes()
-	for _, p := range all {
-		if found, _ := p.Name(); found == name {
-			return &p
+	nodes := slices.DeleteFunc(all, func(p procfs.Process) bool {
+		name, _ := p.Name()
+		return name != "pushd" && name != "pushfleetd"
+	})
+	if len(nodes) == 0 {
+		return nil
+	}
+	if len(nodes) > 1 { // a search for a socket reads all descriptors of a process
+		inodes, _ := l.listeners()
+		if inode := cmp.Or(inodes[privatePort], inodes[clientPort]); inode != "" {
+			if i := slices.IndexFunc(nodes, func(p procfs.Process) bool { return p.HasSocket(inode) }); i >= 0 {
+				return &nodes[i]
+			}
 		}
 	}
-	return nil
+	return &nodes[0]
 }
 
 // unitDirs hold pushd.service and what overrides it, the stronger ones last.
