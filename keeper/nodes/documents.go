@@ -83,6 +83,9 @@ func (s *session) redeclare(ctx context.Context, h *keeperapi.Hello) error {
 	if r.Error != nil {
 		return r.Error
 	}
+	if err := s.undoJoinIfBarred(ctx); err != nil {
+		return err
+	}
 	s.mu.Lock()
 	s.join.Schema, s.urgent = h.Schema, true // a join clears the node's health
 	s.mu.Unlock()

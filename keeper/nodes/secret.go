@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/keeper/state"
 )
 
 // ServeHost is Serve for the token of a host that has joined, which opens only the session of that host's node.
@@ -18,16 +19,38 @@ func (d *Sessions) ServeHost(ctx context.Context, conn net.Conn, in *bufio.Reade
 
 // barred returns why a node must not have a session, or nil.
 func (s *session) barred() *keeperapi.Error {
-	if no := s.all.cfg.State.Trust().Refuses(s.join.ID); no != nil {
+	t := s.all.cfg.State.Trust()
+	if no := t.Refuses(s.join.ID); no != nil || s.host == "" {
 		return no
 	}
-	if t := s.all.cfg.State.Trust(); s.hash != "" && t.Hosts[s.host].Hash != s.hash { // the name is free, or another host has it
-		return cmp.Or(t.RemovedByHash(s.hash), &keeperapi.Error{Code: keeperapi.CodeToken, Message: "the gateway " + s.host + " was retired; it rejoins by itself"})
-	}
-	if s.host != "" && s.host != s.join.ID {
+	switch {
+	case s.hash == "": // the host left the fleet just after its token was accepted
+		return retired(s.host)
+	case t.Hosts[s.host].Hash != s.hash: // the name is free, or another host has it
+		return cmp.Or(t.RemovedByHash(s.hash), retired(s.host))
+	case s.host != s.join.ID:
 		return &keeperapi.Error{Code: keeperapi.CodeRole, Message: "this token belongs to the host " + s.host + ": use --node-name " + s.host}
 	}
 	return nil
+}
+
+func retired(gateway string) *keeperapi.Error {
+	return &keeperapi.Error{Code: keeperapi.CodeToken, Message: "the gateway " + gateway + " was retired; it rejoins by itself"}
+}
+
+// undoJoinIfBarred refuses a node that was removed or retired while its join was being committed. The state accepts
+// such a join, and its record would keep the host from joining again.
+func (s *session) undoJoinIfBarred(ctx context.Context) error {
+	no := s.barred()
+	if no == nil {
+		return nil
+	}
+	if n, known := s.all.cfg.State.Node(s.join.ID); known && n.Epoch == s.join.Epoch {
+		if _, err := s.all.cfg.Propose(ctx, state.Command{Op: state.OpLeave, From: s.from, Body: keeperapi.Leave{ID: n.ID}}); err != nil {
+			return err
+		}
+	}
+	return no
 }
 
 // mayKnowSecret is asked after a frame with the fleet's secret was made and before it is sent, so

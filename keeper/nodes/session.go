@@ -79,11 +79,11 @@ func (d *Sessions) serve(ctx context.Context, s *session, in *bufio.Reader, read
 		s.sendLeader(err)
 		return err
 	}
+	defer d.leave(s)
 	if err := s.admit(ctx, in, hello.Hello); err != nil {
 		s.refuse(err)
 		return fmt.Errorf("node at %s: %w", from, err)
 	}
-	defer d.leave(s)
 	done := make(chan struct{})
 	defer close(done)
 	go s.write(done) // ends with done, or hangs up and so ends the reading
@@ -130,6 +130,9 @@ func (s *session) admit(ctx context.Context, in *bufio.Reader, h *keeperapi.Hell
 	s.urgent = true
 	if no := s.all.enter(s); no != nil {
 		return no
+	}
+	if err := s.undoJoinIfBarred(ctx); err != nil { // from here on, TrustChanged ends the session
+		return err
 	}
 	if s.social = h.Peer != nil; s.social && s.by != "" {
 		s.all.informed.Store(s.by, true)

@@ -24,10 +24,12 @@ type bench struct {
 	state    *state.State
 	sessions *Sessions
 	apply    func(state.Command) keeperapi.Result
+	// aroundJoin takes a function that commits the next join, together with whatever races with it.
+	aroundJoin chan func(join func())
 }
 
 func open(t *testing.T) *bench {
-	b := &bench{t: t, state: state.New()}
+	b := &bench{t: t, state: state.New(), aroundJoin: make(chan func(func()), 1)}
 	hub := &watch.Hub{}
 	machine := hub.Machine(b.state)
 	var mu sync.Mutex
@@ -46,13 +48,21 @@ func open(t *testing.T) *bench {
 	}
 	b.sessions = New(Config{State: b.state, Hub: hub, Member: "k1", Cluster: func() string { return "c" }, Log: slog.New(slog.DiscardHandler),
 		Now:     func() keeperapi.Time { return keeperapi.TimeOf(time.Now()) },
-		Propose: func(_ context.Context, c state.Command) (keeperapi.Result, error) { return b.apply(c), nil }})
+		Propose: b.propose})
 	ctx, cancel := context.WithCancel(t.Context())
 	done := make(chan struct{})
 	go func() { defer close(done); b.sessions.Open(ctx, func() string { return "k2:7410" }) }()
 	t.Cleanup(func() { cancel(); <-done })
 	synctest.Wait()
 	return b
+}
+
+func (b *bench) propose(_ context.Context, c state.Command) (r keeperapi.Result, _ error) {
+	if c.Op != state.OpJoin || len(b.aroundJoin) == 0 {
+		return b.apply(c), nil
+	}
+	(<-b.aroundJoin)(func() { r = b.apply(c) })
+	return r, nil
 }
 
 func (b *bench) set(value string) uint64 {
