@@ -67,7 +67,7 @@ func DomainNames(lists ...string) (names []string) {
 
 // EditDomains is ChangeDomains with a clear error from keepers of an earlier release.
 func (f *Fleet) EditDomains(ctx context.Context, r keeperapi.DomainsRequest) (*keeperapi.DomainsAnswer, error) {
-	answer, err := f.ChangeDomains(ctx, r)
+	answer, err := AskWithNode(ctx, f, func() (*keeperapi.DomainsAnswer, error) { return f.ChangeDomains(ctx, r) })
 	refusal, ok := errors.AsType[*keeperapi.Error](err)
 	if ok && refusal.Code == keeperapi.CodeNotFound && strings.Contains(refusal.Message, "/v1/domains") {
 		return nil, errors.New("the keepers run a release that has no list of domains: upgrade all keepers")

@@ -141,6 +141,7 @@ type Fleet struct {
 	ca   string         // the only CA file that verifies the keepers, if any
 
 	guessed bool // nobody named the keeper, which is in one of the default places
+	repeats bool // a call of WithNode is in progress
 }
 
 // Fleet makes ready to ask the keepers that the flags name.

@@ -80,10 +80,13 @@ func droppedNames(ctx context.Context, f *app.Fleet, d keeperapi.Delta) ([]strin
 
 // changeKnobs sends a change of the named knobs, with a preview if one of them is a configuration item.
 func changeKnobs(ctx context.Context, f *app.Fleet, knobs []string, ask keeperapi.Ask, send sendChange) (*keeperapi.Answer, error) {
-	if slices.ContainsFunc(knobs, configitem.IsKnob) {
-		return previewed(ctx, f, ask, send)
+	patient := func(ask keeperapi.Ask) (*keeperapi.Answer, error) {
+		return app.AskWithNode(ctx, f, func() (*keeperapi.Answer, error) { return send(ask) })
 	}
-	return send(ask)
+	if slices.ContainsFunc(knobs, configitem.IsKnob) {
+		return previewed(ctx, f, ask, patient)
+	}
+	return patient(ask)
 }
 
 func knobsOf(changes []keeperapi.Assign) (knobs []string) {

@@ -82,7 +82,10 @@ func domainAdd(f *app.Fleet, c *cli.Context) error {
 func undoDomainEdit(ctx context.Context, f *app.Fleet, answer *keeperapi.DomainsAnswer, cause error) error {
 	knobs := slices.DeleteFunc(slices.Clone(answer.Knobs), isCertificates) // an addition changes only their labels
 	back := keeperapi.Rollback{To: answer.Revision - 1, Knobs: knobs, IfRev: &answer.Revision}
-	_, err := f.Client.Rollback(ctx, keeperapi.RollbackRequest{Rollback: back, Ask: keeperapi.Ask{Why: "the order of the certificate failed", WaitMS: waitDefault.Milliseconds()}})
+	ask := keeperapi.Ask{Why: "the order of the certificate failed", WaitMS: waitDefault.Milliseconds()}
+	_, err := app.AskWithNode(ctx, f, func() (*keeperapi.Answer, error) {
+		return f.Client.Rollback(ctx, keeperapi.RollbackRequest{Rollback: back, Ask: ask})
+	})
 	if err != nil {
 		return fmt.Errorf("%w; the change is still recorded (%w); to undo it, run %s", cause, err, undoCommand(answer))
 	}

@@ -51,7 +51,7 @@ func localFlag() cli.Flag {
 func fleetOrLocal(e *app.Env, least, most int, need keeperapi.Role, over func(*app.Fleet, *cli.Context) error,
 	at func(*app.Options, []*pushdapi.Client, *cli.Context) error) cli.ActionFunc {
 	ask := e.OnFleet(least, most, need, func(f *app.Fleet, c *cli.Context) error {
-		return patient(c.Context, f, func() error { return over(f, c) })
+		return f.WithNode(c.Context, func() error { return over(f, c) })
 	})
 	direct := e.On(least, most, func(o *app.Options, c *cli.Context) error {
 		nodes, err := o.Clients(c.Context)

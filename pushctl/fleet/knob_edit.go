@@ -163,7 +163,9 @@ func (d *draft) commit(c *cli.Context, last uint64, ask keeperapi.Ask) error {
 	if given := ifRev(c); given != nil {
 		t.IfRev = given
 	}
-	a, err := d.Txn(c.Context, keeperapi.TxnRequest{Txn: t, Ask: ask})
+	a, err := app.AskWithNode(c.Context, d.Fleet, func() (*keeperapi.Answer, error) {
+		return d.Txn(c.Context, keeperapi.TxnRequest{Txn: t, Ask: ask})
+	})
 	return answer(d.Fleet, a, err, "")
 }
 

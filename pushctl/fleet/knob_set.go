@@ -339,7 +339,8 @@ func hold(f *app.Fleet, c *cli.Context, off bool) error {
 	if !off && why == "" {
 		return app.Usagef("knob freeze: a reason is required: add --why TEXT")
 	}
-	a, err := f.Freeze(c.Context, keeperapi.FreezeRequest{FreezeSet: keeperapi.FreezeSet{Knob: name, Off: off}, Ask: keeperapi.Ask{Why: why}})
+	r := keeperapi.FreezeRequest{FreezeSet: keeperapi.FreezeSet{Knob: name, Off: off}, Ask: keeperapi.Ask{Why: why}}
+	a, err := app.AskWithNode(c.Context, f, func() (*keeperapi.Answer, error) { return f.Freeze(c.Context, r) })
 	if err != nil {
 		return err
 	}

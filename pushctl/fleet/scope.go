@@ -1,12 +1,9 @@
 package fleet
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/knob"
@@ -105,38 +102,4 @@ func checkPlan(steps []string) error {
 		}
 	}
 	return nil
-}
-
-// joinEvery is how often is asked for nodes that are just starting.
-const joinEvery = 100 * time.Millisecond
-
-// patient repeats what keepers refuse because no node has told them yet which
-// knobs there are, as in the first seconds of a fleet.
-func patient(ctx context.Context, f *app.Fleet, do func() error) error {
-	limit := time.After(f.Timeout)
-	for known, told := false, false; ; {
-		err := do()
-		e, ok := errors.AsType[*keeperapi.Error](err)
-		if !ok || e.Code != keeperapi.CodeUnknownKnob || known {
-			return err
-		}
-		ks, kerr := f.Knobs(ctx, f.Read)
-		if kerr != nil {
-			return err
-		}
-		if known = len(ks) > 0; known {
-			continue // they have come meanwhile
-		}
-		if !told {
-			told = true
-			fmt.Fprintln(f.Err, "no node has joined the keepers yet: waiting for the first node")
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-limit:
-			return err
-		case <-time.After(joinEvery):
-		}
-	}
 }

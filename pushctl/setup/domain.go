@@ -168,7 +168,8 @@ func (h *host) adoptSettings(ctx context.Context, f *app.Fleet) error {
 		return err
 	}
 	change := keeperapi.Assign{Knob: keeperapi.ConfigPrefix + configitem.Settings, Scope: keeperapi.Fleet, Value: info.ID}
-	_, err = f.Txn(ctx, keeperapi.TxnRequest{Txn: keeperapi.Txn{Changes: []keeperapi.Assign{change}}, Ask: keeperapi.Ask{Why: "pushctl init"}})
+	r := keeperapi.TxnRequest{Txn: keeperapi.Txn{Changes: []keeperapi.Assign{change}}, Ask: keeperapi.Ask{Why: "pushctl init"}}
+	_, err = app.AskWithNode(ctx, f, func() (*keeperapi.Answer, error) { return f.Txn(ctx, r) })
 	return err
 }
 
