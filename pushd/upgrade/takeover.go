@@ -69,6 +69,7 @@ func (p *Predecessor) TakeOver(c Config, steps Steps) (err error) {
 		return err
 	}
 	passes("new-ready")
+	p.c.Shared.Router.BeginTakeOver(p.MarksStaying)
 	in := slab.NewIncoming(p.c.Shared.Messages)
 	took, ours := make(chan struct{}), false
 	defer func() {
@@ -98,6 +99,7 @@ func (p *Predecessor) TakeOver(c Config, steps Steps) (err error) {
 		return fmt.Errorf("the old process exited before it had sent all messages: %w", err)
 	}
 	in.ReleaseIDs()
+	p.c.Shared.Router.EndTakeOver()
 	p.in = in
 	passes("new-heard")
 	_ = p.talk.Say(handover.KindTook, nil) // fails if the predecessor is dead

@@ -18,10 +18,13 @@ func (b Buffer) isIdle() bool { return b.shard.idle.contains(b.index) }
 
 // Disconnect records that a connection has closed. After the user's last connection, the buffer is idle.
 func (b Buffer) Disconnect(last bool) {
-	if last {
-		b.setIdle(b.shard.now())
-	} else {
+	switch {
+	case !last:
 		b.clientLeft(b.shard.now())
+	case b.shard.pool.mirrors.Load():
+		b.setIdle(b.idleAt)
+	default:
+		b.setIdle(b.shard.now())
 	}
 }
 
@@ -33,7 +36,7 @@ func (b Buffer) setIdle(since uint32) {
 
 // clientLeft records that a client is disconnected although its user is connected.
 func (b Buffer) clientLeft(at uint32) {
-	if b.leftAt == 0 {
+	if b.leftAt == 0 && !b.shard.pool.mirrors.Load() {
 		b.leftAt = max(1, at)
 	}
 }

@@ -28,8 +28,9 @@ type Config struct {
 
 // Pool is the state that the shards of a node share. It is safe for concurrent use.
 type Pool struct {
-	config Config
-	bytes  atomic.Int64
+	config  Config
+	bytes   atomic.Int64
+	mirrors atomic.Bool // see Mirror
 }
 
 // NewPool returns a pool without shards.

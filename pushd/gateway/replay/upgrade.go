@@ -108,8 +108,13 @@ func (c *Copier) send(b Buffer) {
 	c.link.Add(handover.KindRing, c.record)
 }
 
+// Mirror says whether only the predecessor's records decide which clients are absent, and since when. Connections are
+// copied beside those records and in any order, so the copy of a connection is no new client, and its removal no leave.
+func (p *Pool) Mirror(on bool) { p.mirrors.Store(on) }
+
 // Restore replaces the buffer's contents with a record from a Copier. idle says that the user has no connection.
 func (b Buffer) Restore(r *Record, in *slab.Incoming, idle bool) (err error) {
+	b.idleAt = r.idleAt
 	if idle {
 		b.setIdle(r.idleAt)
 	}

@@ -3,6 +3,7 @@ package router
 import (
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -34,6 +35,18 @@ func (t *Precopy) End() {
 	for _, table := range t.groups {
 		table.changes.Stop()
 	}
+}
+
+// MarkStaying records that a connection is not handed over, so that the successor knows its client to be absent.
+// A user's only connection needs no mark, because its buffer stays idle there. Call it before Precopy.HandOver.
+func (r *Router) MarkStaying(h push.Handle, head Link) {
+	r.walk(h, head, func(s *shard, _ Link, e session) bool {
+		_, sessions := s.holds(e.user, 0)
+		if b, ok := s.bufferOf(e.user); ok && sessions > 1 {
+			b.Disconnect(false)
+		}
+		return true
+	})
 }
 
 // ringBytesPerSend is the size from which records are sent before the end of a round.

@@ -88,7 +88,7 @@ type Router struct {
 
 	shards      [shards]shard
 	ending      atomic.Bool
-	copying     atomic.Bool // during a pre-copy, no replay buffer is deleted
+	copying     atomic.Bool // neither process of an upgrade deletes a replay buffer during the copy
 	replayBytes replayBudget
 	evicting    sync.Mutex
 }

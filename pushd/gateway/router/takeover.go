@@ -12,6 +12,19 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
+// BeginTakeOver precedes the records and connections of a predecessor. marksStaying says that it calls MarkStaying.
+// Otherwise any connection that arrives after its user's buffer may be one of several, and counts as a further client.
+func (r *Router) BeginTakeOver(marksStaying bool) {
+	r.copying.Store(true)
+	r.buffers.Mirror(marksStaying)
+}
+
+// EndTakeOver follows the last record and connection of the predecessor.
+func (r *Router) EndTakeOver() {
+	r.copying.Store(false)
+	r.buffers.Mirror(false)
+}
+
 // Resume is Login for a connection of a predecessor, who has let it in: the only
 // error is ErrFull.
 func (r *Router) Resume(user string, h push.Handle, head Link) (Link, error) {

@@ -65,6 +65,11 @@ func (t *Table) Quiesce() {
 		}
 	}
 	t.conns.Queues.Bin().Flush()
+	for slot := uint32(1); slot < t.conns.High(); slot++ {
+		if t.conns.TLSConns.Stays(slot) {
+			t.node.Router.MarkStaying(t.conns.Handle(slot), t.conns.Conn(slot).Users)
+		}
+	}
 }
 
 // Keep has the loop go on with its connections: the successor is dead. Call it on the

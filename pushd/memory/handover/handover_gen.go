@@ -376,6 +376,7 @@ func (r *Intro) Append(e *Enc) {
 		r.TLS[i].Append(&nested)
 		e.Bytes(9, nested)
 	}
+	e.Bool(10, r.MarksStaying)
 }
 
 // Decode sets the fields that a record has, and appends to slices. Byte slices refer to the record.
@@ -405,6 +406,8 @@ func (r *Intro) Decode(record []byte) (err error) {
 		case 9:
 			r.TLS = append(r.TLS, TLS{})
 			err = cmp.Or(err, r.TLS[len(r.TLS)-1].Decode(f.Raw))
+		case 10:
+			r.MarksStaying = f.Uint != 0
 		default:
 			err = cmp.Or(err, f.Unknown())
 		}

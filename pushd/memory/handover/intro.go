@@ -17,6 +17,8 @@ type Intro struct {
 	Listeners []Listener `handover:"7"` // of clients
 	Sockets   []Socket   `handover:"8"` // of the private side
 	TLS       []TLS      `handover:"9"` // release 0.3.0 neither sends nor reads it
+	// MarksStaying says that the replay buffers record the connections that are not handed over. Releases up to 0.7.0 lack it.
+	MarksStaying bool `handover:"10"`
 }
 
 // TLS describes the certificates in use for one purpose, which a successor must not replace with worse ones.
