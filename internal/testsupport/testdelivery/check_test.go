@@ -169,6 +169,23 @@ func TestNeedlessGaps(t *testing.T) {
 	f(all+"resume@70 gap", "needless gap", noGroupPosition)
 }
 
+func TestGapsAfterAnUpgrade(t *testing.T) {
+	f := checkOf(t)
+	const all = "0 1 2 3 4 5 "
+	upgrade := func(h *History) {
+		h.Upgrades = []Upgrade{{Node: spare, From: 300, To: 310}}
+		h.Clients[0].Replayed = []Name{User(1)}
+	}
+	f(all+"resume@200 new@250 resume@400 gap", "", upgrade)
+	f(all+"resume@200 resume@305 gap", "", upgrade)
+	f(all+"resume@200 resume@250 resume@400 gap", "needless gap", upgrade) // connected throughout
+	f(all+"resume@200 new@250 resume@260 gap", "needless gap", upgrade)
+	f(all+"resume@200 new@350 resume@400 gap", "needless gap", upgrade)
+	f(all+"resume@200 new@250 resume@400 gap resume@600 gap", "needless gap", upgrade)
+	f(all+"resume@200 new@250 resume@400 gap", "needless gap", upgrade, func(h *History) { h.Upgrades[0].Node = bystander })
+	f(all+"resume@200 new@250 resume@400 gap", "needless gap", upgrade, func(h *History) { h.Clients[0].Replayed = h.Clients[0].Names })
+}
+
 func TestOrderAndDuplicates(t *testing.T) {
 	f := checkOf(t)
 	f("1 0 2 3 4 5", "order")

@@ -8,6 +8,7 @@ import (
 
 // checkGaps requires a reason for each gap: the client has lost a message, or its node could not rule that out.
 func (c *clientCheck) checkGaps() {
+	upgrades := slices.Clone(c.Upgrades) // each explains one gap at most
 	for i := range c.events {
 		e := &c.events[i]
 		switch {
@@ -17,9 +18,36 @@ func (c *clientCheck) checkGaps() {
 		case c.OldRelease || c.Moved || c.nodeCannotKnow(e) || c.loginUnconfirmed(e) || c.loginUnheard(e) || c.resumeAtRisk(e) || c.messageAtRisk(e):
 			c.report.Counts["gap for a possible loss"]++
 		default:
+			if at := slices.IndexFunc(upgrades, func(u Upgrade) bool { return c.absentDuring(u, e) }); at >= 0 {
+				upgrades = slices.Delete(upgrades, at, at+1)
+				c.report.Counts["gap for an absence during an upgrade"]++
+				continue
+			}
 			c.report.problem("needless gap", func() string { return fmt.Sprintf("at %v; %s", e.At, c.describe(e.At)) })
 		}
 	}
+}
+
+// absentDuring reports whether a client without a group position resumes with a gap on an upgraded node, and that node
+// took a client of the user for absent during the upgrade. The node then cannot tell groups with the same hash apart.
+// A login without a position looks like another client, so it does not end an absence.
+func (c *clientCheck) absentDuring(u Upgrade, gap *event) bool {
+	resume := &c.Connections[gap.connection]
+	positioned := !slices.ContainsFunc(c.Names, func(name Name) bool { return !c.replays(name) })
+	if positioned || !gap.Name.isEveryone() || !resume.Resumed || resume.Node != u.Node || resume.From < u.From {
+		return false
+	}
+	left := Never
+	for _, conn := range c.Connections[:gap.connection+1] {
+		if conn.Node != u.Node {
+			continue
+		}
+		if left <= u.To && (!conn.Resumed || conn.From >= u.From) {
+			return true
+		}
+		left = conn.To
+	}
+	return false
 }
 
 // nodeCannotKnow reports whether a long failure has recently hit the client's node, or left it without a majority.

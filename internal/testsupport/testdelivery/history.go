@@ -21,6 +21,7 @@ type History struct {
 
 	Rollbacks []Rollback
 	Takeovers []Takeover
+	Upgrades  []Upgrade
 
 	GapMax   time.Duration // how long after a message, or after the end of a failure, the gap may arrive
 	Offline  time.Duration // how long before the close of a connection its node assumes that the client was offline
@@ -126,5 +127,11 @@ type Failure struct {
 
 // Takeover is a time in which nodes can disagree about the owners, because they notice a failure or its end.
 type Takeover struct{ From, To time.Duration }
+
+// Upgrade is a time in which a node has changed its process without closing connections.
+type Upgrade struct {
+	Node     int
+	From, To time.Duration
+}
 
 func (f *Failure) overlaps(from, to time.Duration) bool { return f.From <= to && from <= f.To }

@@ -43,7 +43,7 @@ func (c *crowd) record() *testdelivery.History {
 	for i := range c.h.sent {
 		h.Messages = append(h.Messages, c.h.sent[i].record())
 	}
-	h.Rollbacks = c.h.rollbacks
+	h.Rollbacks, h.Upgrades = c.h.rollbacks, c.h.upgrades
 	h.Failures = c.monitor.observed()
 	for _, f := range h.Failures {
 		if f.Long { // the node takes its partitions back while its links return

@@ -153,6 +153,7 @@ func (c *crowd) beginFault(f fault, alone bool) (end func()) {
 			c.monitor.record(failure)
 		case f.kind == "upgrade": // on a busy machine, the switch can outlast link.silence_max
 			c.monitor.suspect(failure)
+			c.h.upgrades = append(c.h.upgrades, testdelivery.Upgrade{Node: f.node, From: failure.From, To: failure.To})
 		case strings.HasSuffix(f.kind, "cut") && !alone: // there may be no detour
 			c.monitor.suspect(failure)
 			failure.Node = (f.node + 1) % len(c.fleet.nodes)

@@ -23,6 +23,7 @@ type history struct {
 	movedPrefix  string // of the users who were moved to another shard
 	oldRelease   bool   // some nodes run an earlier release
 	rollbacks    []testdelivery.Rollback
+	upgrades     []testdelivery.Upgrade
 	noBroadcasts atomic.Bool
 }
 
