@@ -23,6 +23,7 @@ type frozen struct {
 	done    chan error
 	verdict chan verdict
 	loops   int
+	quiet   sync.WaitGroup // loops that may still complete a login
 	stopped sync.WaitGroup // loops that may still change shared state
 	decided sync.WaitGroup
 }
@@ -30,6 +31,7 @@ type frozen struct {
 // freeze makes each loop send its state and then wait for decide.
 func (s *successor) freeze() *frozen {
 	f := &frozen{done: make(chan error, len(s.Loops.All)), verdict: make(chan verdict), loops: len(s.Loops.All)}
+	f.quiet.Add(len(s.Loops.All))
 	f.stopped.Add(len(s.Loops.All))
 	for _, w := range s.Loops.All {
 		f.decided.Go(func() { // ended by decide
@@ -41,6 +43,9 @@ func (s *successor) freeze() *frozen {
 
 func (f *frozen) hold(w figures.Loop) {
 	w.Table.Quiesce()
+	f.quiet.Done()
+	f.quiet.Wait()
+	w.Table.MarkStaying()
 	f.stopped.Done()
 	f.done <- w.Table.HandOver()
 	switch <-f.verdict {

@@ -65,6 +65,11 @@ func (t *Table) Quiesce() {
 		}
 	}
 	t.conns.Queues.Bin().Flush()
+}
+
+// MarkStaying records in the replay buffers which connections cannot be handed over. That depends on a user's other
+// connections, so all loops must have finished Quiesce. Call it on the loop.
+func (t *Table) MarkStaying() {
 	for slot := uint32(1); slot < t.conns.High(); slot++ {
 		if t.conns.TLSConns.Stays(slot) {
 			t.node.Router.MarkStaying(t.conns.Handle(slot), t.conns.Conn(slot).Users)
