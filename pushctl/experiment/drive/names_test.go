@@ -90,7 +90,8 @@ func FuzzAppendMessage(f *testing.F) {
 		if err := json.Unmarshal(line, &m); err != nil || strings.ContainsAny(string(line), "\n\r") {
 			t.Fatalf("%q: %v", line, err)
 		}
-		if utf8.ValidString(user+group+id+key) && (user != "" && m.User != derive(user, 1) || group != "" && m.Group != derive(group, 1) || m.ID != id || m.Key != key) {
+		valid := utf8.ValidString(user) && utf8.ValidString(group) && utf8.ValidString(id) && utf8.ValidString(key)
+		if valid && (user != "" && m.User != derive(user, 1) || group != "" && m.Group != derive(group, 1) || m.ID != id || m.Key != key) {
 			t.Errorf("%q says %+v", line, m)
 		}
 		if d, err := time.ParseDuration(m.TTL); ttl > 0 && (err != nil || d != time.Duration(ttl)) {
