@@ -87,7 +87,7 @@ func (s *Shard) hideString(value []byte) {
 	name := value[1 : len(value)-1]
 	if bytes.IndexByte(name, '\\') >= 0 {
 		var text string
-		if json.Unmarshal(value, &text) != nil {
+		if json.Unmarshal(value, &text) != nil || len(text) > len(name) { // invalid UTF-8 grows when it is decoded
 			blank(value)
 			return
 		}

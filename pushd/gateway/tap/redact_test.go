@@ -37,6 +37,7 @@ func TestCommandsAreRedacted(t *testing.T) {
 	f(off, `{"type":"up","data":"a\"b"}`, `{"type":"up","data":"a\"b"}`)
 	f(off, `{"type":"login","token":"ey"}`, `{"type":"login","token":"xx"}`)
 	f(off, `{"type":"ping","t\u006fken":"ey"}`, `{"type":"ping","t\u006fken":"xx"}`)
+	f(teewire.RedactNames, "{\"user\":\"\\b\xc5\xc5\xc5\",\"token\":\"secret\"}", `{"user":"xxxxx","token":"xxxxxx"}`)
 	f(payload, `{}`, `{}`)
 	if got := redacted(off, `not json`, false); got != "xxxxxxxx" {
 		t.Errorf("what is no command: %s", got)
