@@ -6,6 +6,7 @@ import (
 	"sync"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 )
 
@@ -35,17 +36,17 @@ func (s *successor) freeze() *frozen {
 	f.stopped.Add(len(s.Loops.All))
 	for _, w := range s.Loops.All {
 		f.decided.Go(func() { // ended by decide
-			_ = w.Do(context.Background(), func() { f.hold(w) })
+			_ = w.Do(context.Background(), func() { f.hold(w, s.rings) })
 		})
 	}
 	return f
 }
 
-func (f *frozen) hold(w figures.Loop) {
+func (f *frozen) hold(w figures.Loop, buffers *router.Precopy) {
 	w.Table.Quiesce()
 	f.quiet.Done()
 	f.quiet.Wait()
-	w.Table.MarkStaying()
+	w.Table.MarkStaying(buffers)
 	f.stopped.Done()
 	f.done <- w.Table.HandOver()
 	switch <-f.verdict {

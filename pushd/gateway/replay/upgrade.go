@@ -1,6 +1,8 @@
 package replay
 
 import (
+	"cmp"
+
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
@@ -11,7 +13,8 @@ type Copier struct {
 	link  *handover.Link
 	out   *slab.Outgoing
 	user  func(dst []byte, owner uint32) []byte
-	sent  []copied // by buffer
+	sent  []copied          // by buffer
+	left  map[uint32]uint32 // by buffer; see ClientLeaves
 
 	// Scratch space.
 	name       []byte
@@ -33,8 +36,15 @@ type Progress struct {
 
 // NewCopier returns a copier. user appends the name of a buffer's owner. No buffer may be deleted during the copy.
 func (s *Shard) NewCopier(link *handover.Link, out *slab.Outgoing, user func(dst []byte, owner uint32) []byte) *Copier {
-	return &Copier{shard: s, link: link, out: out, user: user}
+	return &Copier{shard: s, link: link, out: out, user: user, left: map[uint32]uint32{}}
 }
+
+// ClientLeaves tells the next process that one of a user's several clients is disconnected from now on. The buffer
+// itself does not change, because the client stays connected if the upgrade fails.
+func (c *Copier) ClientLeaves(b Buffer) { c.left[b.index] = max(1, b.shard.now()) }
+
+// leftAt returns header.leftAt as the next process gets it.
+func (c *Copier) leftAt(b Buffer) uint32 { return cmp.Or(b.leftAt, c.left[b.index]) }
 
 // buffersPerStep limits how long publishers wait for the shard's lock.
 const buffersPerStep = 64
@@ -55,6 +65,7 @@ func (c *Copier) Step(from uint32, p *Progress) (next uint32) {
 		p.Work += handover.WorkLook
 		state := copied{*b.header, b.isIncomplete()}
 		clear(state.lists[:])
+		state.leftAt = c.leftAt(b)
 		if !b.isIdle() {
 			state.idleAt = 0
 		}
@@ -90,7 +101,7 @@ func (c *Copier) send(b Buffer) {
 		usedAt:     b.usedAt,
 		idleAt:     idleAt,
 		extra:      b.extra,
-		leftAt:     b.leftAt,
+		leftAt:     c.leftAt(b),
 		polled:     b.polled,
 		arrival:    b.shard.arrivals[b.index],
 		incomplete: b.isIncomplete(),

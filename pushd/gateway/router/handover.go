@@ -38,12 +38,12 @@ func (t *Precopy) End() {
 }
 
 // MarkStaying records that a connection is not handed over, so that the successor knows its client to be absent.
-// A user's only connection needs no mark, because its buffer stays idle there. Call it before Precopy.HandOver.
-func (r *Router) MarkStaying(h push.Handle, head Link) {
-	r.walk(h, head, func(s *shard, _ Link, e session) bool {
+// A user's only connection needs no mark, because its buffer stays idle there. Call it before HandOver.
+func (t *Precopy) MarkStaying(h push.Handle, head Link) {
+	t.r.walk(h, head, func(s *shard, _ Link, e session) bool {
 		_, sessions := s.holds(e.user, 0)
 		if b, ok := s.bufferOf(e.user); ok && sessions > 1 {
-			b.Disconnect(false)
+			t.copiers[s.index].ClientLeaves(b)
 		}
 		return true
 	})

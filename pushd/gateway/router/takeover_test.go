@@ -29,7 +29,7 @@ func takeOverSteps(t *testing.T, marksStaying bool, script string) *bench {
 		case "leave":
 			old.Drop(h(slot), links[slot])
 		case "stay":
-			old.MarkStaying(h(slot), links[slot])
+			up.MarkStaying(h(slot), links[slot])
 		case "buffer":
 			up.settled(t, up.Rest())
 		case "copy":
@@ -78,6 +78,19 @@ func TestTakeOverKeepsWhoIsAbsent(t *testing.T) {
 				t.Errorf("a client is absent: %t, want %t", got, want)
 			}
 		})
+	}
+}
+
+func TestFailedUpgradeLeavesNoClientAbsent(t *testing.T) {
+	old := newBench(t, 100)
+	old.login(t, "u", 1, &replay.Resume{})
+	staying := old.login(t, "u", 2, &replay.Resume{Epoch: true})
+	up := tell(t, old)
+	up.MarkStaying(h(2), staying)
+	up.settled(t, up.HandOver())
+	up.End()
+	if old.hasAbsentClient(t) {
+		t.Error("a client is absent although both are connected")
 	}
 }
 

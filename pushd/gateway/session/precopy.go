@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -67,12 +68,12 @@ func (t *Table) Quiesce() {
 	t.conns.Queues.Bin().Flush()
 }
 
-// MarkStaying records in the replay buffers which connections cannot be handed over. That depends on a user's other
-// connections, so all loops must have finished Quiesce. Call it on the loop.
-func (t *Table) MarkStaying() {
+// MarkStaying records in the copy of the replay buffers which connections cannot be handed over.
+// That depends on a user's other connections, so all loops must have finished Quiesce. Call it on the loop.
+func (t *Table) MarkStaying(buffers *router.Precopy) {
 	for slot := uint32(1); slot < t.conns.High(); slot++ {
 		if t.conns.TLSConns.Stays(slot) {
-			t.node.Router.MarkStaying(t.conns.Handle(slot), t.conns.Conn(slot).Users)
+			buffers.MarkStaying(t.conns.Handle(slot), t.conns.Conn(slot).Users)
 		}
 	}
 }
