@@ -10,8 +10,9 @@ import (
 )
 
 // WriteFile replaces a file: after a crash either the old or the new content is
-// there. One goroutine at a time may write a path.
+// there. On Unix, writers of one path take turns, as the two processes of a live upgrade must.
 func WriteFile(path string, data []byte, perm fs.FileMode) error {
+	defer lock(path+".new", perm)()
 	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, perm)
 	if err != nil {
 		return err

@@ -5,10 +5,10 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"path/filepath"
 	"syscall"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/durable"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/textfile"
 )
@@ -30,30 +30,9 @@ func (b *Book) Take(tokens []keeperapi.Token) {
 	b.replacing.Lock()
 	defer b.replacing.Unlock()
 	b.replace(tokens)
-	if err := write(b.file, keeperapi.FormatTokens(tokens)); err != nil {
+	if err := durable.WriteFile(b.file, keeperapi.FormatTokens(tokens), 0o640); err != nil {
 		b.log.Error("cannot save the tokens; after a restart, the previous tokens apply until a keeper responds: check the free disk space and the directory's owner", "err", err)
 	}
-}
-
-// write replaces a file, of which either the old or the new content is found
-// after a power failure.
-func write(path string, text []byte) error {
-	f, err := os.OpenFile(path+".new", os.O_WRONLY|os.O_CREATE|os.O_TRUNC, 0o640)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(text)
-	if err = errors.Join(err, f.Sync(), f.Close()); err != nil {
-		return err
-	}
-	if err := os.Rename(path+".new", path); err != nil {
-		return err
-	}
-	dir, err := os.Open(filepath.Dir(path))
-	if err != nil {
-		return err
-	}
-	return errors.Join(dir.Sync(), dir.Close())
 }
 
 // Follow reads the file again whenever it changes, until stop is closed.

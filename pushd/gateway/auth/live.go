@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/durable"
 	"github.com/pushfleet/pushfleet/internal/keyed"
 	"github.com/pushfleet/pushfleet/internal/textfile"
 )
@@ -361,10 +362,7 @@ func (v *JWT) save(set []byte) error {
 		err = os.MkdirAll(filepath.Dir(v.Saved), 0o750)
 	}
 	if err == nil {
-		err = os.WriteFile(v.Saved+".new", data, 0o600)
-	}
-	if err == nil {
-		err = os.Rename(v.Saved+".new", v.Saved)
+		err = durable.WriteFile(v.Saved, data, 0o600)
 	}
 	return err
 }
