@@ -60,7 +60,7 @@ func Start(program string, links []*Link) (*exec.Cmd, error) {
 	if ok, err := takesOver(program); err != nil {
 		return nil, err
 	} else if !ok { // it would start as one more node
-		return nil, fmt.Errorf("%s cannot take over from a running node: restart the node instead", program)
+		return nil, fmt.Errorf("%s is damaged, or is not a pushd that supports live upgrades: check it with --version before you stop the node", program)
 	}
 	cmd := exec.Command(program, os.Args[1:]...)
 	cmd.Args[0] = os.Args[0]
