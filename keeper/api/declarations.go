@@ -27,7 +27,7 @@ func (s *Server) declarations(name string) ([]keeperapi.Decl, error) {
 	names := s.cfg.State.Knobs()
 	if len(names) == 0 {
 		return nil, &keeperapi.Error{Code: keeperapi.CodeUnknownKnob, Knob: name,
-			Message: "no knobs are known because no node has connected yet; start a node, or see pushctl nodes"}
+			Message: "no knobs are known because no node is connected; start a node, or see pushctl nodes"}
 	}
 	e := refuse(keeperapi.CodeUnknownKnob, "no node declares a knob %q; see pushctl knob list", clip(name, 100))
 	if near := knob.Closest(name, knob.WithCurrentNames(names)); near != "" {

@@ -69,7 +69,7 @@ func (f *Fleet) Advised(ctx context.Context, err error) error {
 	if e, ok := errors.AsType[*keeperapi.Error](err); ok {
 		return f.refused(ctx, err, e)
 	}
-	if !IsSilence(err) {
+	if _, ofNode := errors.AsType[*SilentError](err); ofNode || !IsSilence(err) {
 		return err
 	}
 	u := &unreachable{addrs: f.Addresses(), error: err}

@@ -77,3 +77,15 @@ func TestChangesWaitForTheOnlyNode(t *testing.T) {
 		})
 	}
 }
+
+func TestAStoppedNodeIsNotCalledAStoppedKeeper(t *testing.T) {
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { apptest.Answer(w, []string{}) }))
+	defer server.Close()
+	var out strings.Builder
+	e := app.Blank()
+	e.Out, e.Err = &out, &out
+	code := app.Run([]string{"knob", "set", "conns.max", "5", "--keeper", server.Listener.Addr().String(), "--node", "/nonexistent/admin.sock"}, e, Knob)
+	if code == app.ExitFine || !strings.Contains(out.String(), "no node answers at this address") || strings.Contains(out.String(), "keeper") {
+		t.Errorf("exit %d: %s", code, &out)
+	}
+}
