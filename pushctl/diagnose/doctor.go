@@ -3,12 +3,14 @@
 package diagnose
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
@@ -42,9 +44,33 @@ func Doctor(e *app.Env) *cli.Command {
 			if err != nil {
 				return err
 			}
-			return examine(o, doctor.System{Root: os.DirFS("/"), Clock: kernelClock, UID: os.Geteuid()}, conns, c.Bool("tls"))
+			system := doctor.System{Root: os.DirFS("/"), Clock: kernelClock, UID: os.Geteuid()}
+			if system.Node, err = namedProcess(o, c); err != nil {
+				fmt.Fprintf(o.Err, "ignoring --node: %s\n", table.Safe(err.Error()))
+			}
+			return examine(o, system, conns, c.Bool("tls"))
 		}),
 	}
+}
+
+// namedProcess returns the process ID of the node that --node names, or 0 without that flag.
+func namedProcess(o *app.Options, c *cli.Context) (int, error) {
+	named := app.Several(c, "node")
+	if len(named) == 0 {
+		return 0, nil
+	}
+	if len(named) > 1 {
+		return 0, errors.New("doctor examines only one node")
+	}
+	v, err := o.Client(named[0]).Version(c.Context)
+	if err != nil {
+		return 0, app.Silence(named[0], err)
+	}
+	here := pushdapi.Here()
+	if v.Place == nil || !v.Place.SameHost(here) {
+		return 0, fmt.Errorf("%s does not report this machine as its host: run doctor on the node's host", named[0])
+	}
+	return numberHere(v.Place, here)
 }
 
 // examine prints the report; the error says what stops.

@@ -74,6 +74,7 @@ type System struct {
 	// how much it may be off.
 	Clock func() (synced bool, off time.Duration, err error)
 	UID   int // of whoever asks
+	Node  int // the process ID of the node to examine, or 0 to search for one
 }
 
 // plan is what the checks compare with.

@@ -254,3 +254,15 @@ func TestTheNodeOnTheDefaultPortsIsExamined(t *testing.T) {
 		}
 	}
 }
+
+func TestTheNamedNodeIsExamined(t *testing.T) {
+	m := healthy()
+	running(m)
+	m["proc/net/tcp"] += "   0: 0100007F:1CE8 00000000:0000 0A 00000000:00000000 00:00000000 00000000  0 0 4242 1\n"
+	m["proc/99/comm"], m["proc/99/limits"] = "pushd\n", limits("200", "200")
+	s := system(m)
+	s.Node = 99
+	if f := find(t, Examine(s, 1000, false), "descriptors"); f.State != Stop || f.Have != "200, in the running pushd" {
+		t.Errorf("%+v", f)
+	}
+}

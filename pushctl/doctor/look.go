@@ -30,7 +30,7 @@ func (l *look) sysctl(name string) (int64, bool) { return l.Number(sysctlFile(na
 func sysctlFile(name string) string { return "proc/sys/" + strings.ReplaceAll(name, ".", "/") }
 
 // findNode returns the running pushd, or nil. Among several, such as a shadow or the nodes of containers, it prefers
-// the one that listens on the default private or client port.
+// System.Node, and then the one that listens on the default private or client port.
 func (l *look) findNode() *procfs.Process {
 	all, _ := l.Processes()
 	nodes := slices.DeleteFunc(all, func(p procfs.Process) bool {
@@ -39,6 +39,9 @@ func (l *look) findNode() *procfs.Process {
 	})
 	if len(nodes) == 0 {
 		return nil
+	}
+	if i := slices.IndexFunc(nodes, func(p procfs.Process) bool { return p.ID == l.Node }); i >= 0 {
+		return &nodes[i]
 	}
 	if len(nodes) > 1 { // a search for a socket reads all descriptors of a process
 		inodes, _ := l.listeners()
