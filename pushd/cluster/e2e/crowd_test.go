@@ -71,7 +71,7 @@ type frame struct {
 	Pos    string
 	Group  string
 	Gpos   string
-	Code   int
+	Code   any // a number in a close frame, a word in an error frame
 	Reason string
 	URLs   []string
 	Data   struct{ N *uint32 }
@@ -276,7 +276,13 @@ func (c *crowd) message(node, i int, text []byte) {
 			_ = c.swarms[node].Send(i, fmt.Appendf(nil, `{"type":"ack","seq":%d}`, f.Seq))
 		}
 	case "close":
-		d.code = f.Code
+		code, _ := f.Code.(float64)
+		d.code = int(code)
+		return
+	case "error": // the close code follows
+		if f.Code != "busy" {
+			c.complain("client %d got %s", i, text)
+		}
 		return
 	case "drain":
 		if d.told = cmp.Or(f.URLs...); d.told == "" {
