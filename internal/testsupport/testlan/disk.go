@@ -5,6 +5,8 @@ import (
 	"path/filepath"
 	"syscall"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/durable"
 )
 
 // Disk is a small file system of its own.
@@ -47,5 +49,8 @@ func Fill(t testing.TB, dir string) (free func()) {
 			size /= 2
 		}
 	}
-	return func() { _ = os.Remove(name) }
+	return func() {
+		_ = os.Remove(name)
+		_ = durable.SyncDir(dir) // or a simulated power failure would bring the file back
+	}
 }
