@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
 )
 
 // TestPublicNames holds the packages that other programs import to what they promise.
@@ -25,17 +27,7 @@ func TestPublicNames(t *testing.T) {
 	for _, pkg := range []string{"client", "client/publish", "client/knobs", "client/backend"} {
 		names = append(names, publicNames(t, pkg)...)
 	}
-	released, err := filepath.Glob(filepath.Join(findRoot(t), "internal/compat/testdata/*/go.txt"))
-	if err != nil || len(released) == 0 {
-		t.Fatal("no release has a list of names: ", err)
-	}
-	for _, file := range released {
-		data, err := os.ReadFile(file)
-		if err != nil {
-			t.Fatal(err)
-		}
-		promised = append(promised, strings.Split(strings.TrimSpace(string(data)), "\n")...)
-	}
+	promised = append(promised, testrelease.Promises(t, filepath.Join(findRoot(t), filepath.Dir(list)), "go.txt")...)
 	for _, name := range promised {
 		if !slices.Contains(names, name) {
 			t.Errorf("programs may use what is not there any more: %s", name)

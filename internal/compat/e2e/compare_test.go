@@ -19,44 +19,25 @@ import (
 // not an addition.
 func TestBehaviourOfReleases(t *testing.T) {
 	t.Parallel()
-	compareBehaviour(t, testrelease.Latest)
-}
-
-func compareBehaviour(t *testing.T, releases ...string) {
 	s := readScript(t)
-	current := s.run(t, bin, releases[len(releases)-1])
-	for _, release := range releases {
-		t.Run(release, func(t *testing.T) {
-			released := s.run(t, testrelease.Programs(t, release), release)
-			if len(released) == 0 {
-				t.Fatal("no step ran")
-			}
-			for i, was := range released {
-				step := s.steps[i]
-				problems := step.problems(release, differences("", was, current[i], s.varies))
-				if len(problems) > 0 {
-					t.Errorf("%s:%d: %s %s\n%s", scriptFile, step.line, step.verb, step.rest, strings.Join(problems, "\n"))
-				}
-			}
-		})
+	released, current := s.run(t, testrelease.Programs(t, testrelease.Latest)), s.run(t, bin)
+	if len(released) == 0 {
+		t.Fatal("no step ran")
+	}
+	for i, step := range s.steps {
+		if problems := step.problems(differences("", released[i], current[i], s.varies)); len(problems) > 0 {
+			t.Errorf("%s:%d: %s %s\n%s", scriptFile, step.line, step.verb, step.rest, strings.Join(problems, "\n"))
+		}
 	}
 }
 
-// problems returns the differences that the script does not list, and the listed ones that no longer occur.
-func (s step) problems(release string, found []string) (problems []string) {
-	if slices.Index(testrelease.All(), release) < slices.Index(testrelease.All(), testrelease.V040) {
-		// Up to 0.4.0, each release inserted columns in the middle. Only the last of these orders can be kept.
-		found = slices.DeleteFunc(found, func(difference string) bool { return strings.HasPrefix(difference, "moved column") })
-	}
-	for _, entry := range s.known {
-		prefix, ok := strings.CutPrefix(entry, release+" ")
-		if !ok {
-			continue
-		}
+// problems returns the differences that the script does not list, and the listed ones that do not occur.
+func (s step) problems(found []string) (problems []string) {
+	for _, prefix := range s.changed {
 		before := len(found)
 		found = slices.DeleteFunc(found, func(difference string) bool { return strings.HasPrefix(difference, prefix) })
 		if len(found) == before {
-			problems = append(problems, "this known difference no longer occurs: "+prefix)
+			problems = append(problems, "this intended difference does not occur: "+prefix)
 		}
 	}
 	return append(problems, found...)

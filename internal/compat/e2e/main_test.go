@@ -2,7 +2,7 @@
 
 // Package e2e holds the built programs to what earlier releases promised:
 // flags, JSON fields, metric names, stored data, and that programs of both work
-// together. testdata has a folder per release, which is never changed.
+// together. testdata has a folder per release, whose stored data is never changed.
 package e2e
 
 import (

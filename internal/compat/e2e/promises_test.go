@@ -161,7 +161,7 @@ func connectClients(n *testprogram.Node) {
 		}
 		isLate := strings.Contains(conn, `"kind":"late"`) && strings.Contains(conn, `"unacked_bytes"`)
 		isCounted := strings.Contains(stats, `"unacked_bytes"`) && regexp.MustCompile(`"users":\d+,"unserved"`).MatchString(stats)
-		return isLate && isCounted && strings.Contains(stats, `"verified"`) || !strings.Contains(stats, `"service"`) // up to release 0.5.0
+		return isLate && isCounted && strings.Contains(stats, `"verified"`)
 	})
 }
 
@@ -232,7 +232,7 @@ func (l list) use(t *testing.T, pushctl, pushd string) {
 	}
 }
 
-// TestPromises holds today's programs to the lists of all releases.
+// TestPromises holds today's programs to the list of the last release.
 func TestPromises(t *testing.T) {
 	t.Parallel()
 	now := list{}
@@ -243,41 +243,28 @@ func TestPromises(t *testing.T) {
 		now.write(t, *record)
 		return
 	}
-	files, err := filepath.Glob("../testdata/*/promises.txt")
-	if err != nil || len(files) == 0 {
-		t.Fatal("no lists", err)
-	}
-	for _, f := range files {
-		now.holds(t, read(t, f), "")
-	}
+	now.holds(t, "")
 }
 
 // TestOldAndNew lets the programs of the last release work together with today's.
 func TestOldAndNew(t *testing.T) {
 	t.Parallel()
-	mixPrograms(t, testrelease.Latest)
-}
-
-func mixPrograms(t *testing.T, releases ...string) {
-	for _, release := range releases {
-		old := testrelease.Programs(t, release)
-		promised := read(t, "../testdata/"+release+"/promises.txt")
-		for name, programs := range map[string][2]string{"old pushctl, new node": {old, bin}, "new pushctl, old node": {bin, old}} {
-			t.Run(release+"/"+name, func(t *testing.T) {
-				now := list{}
-				now.use(t, programs[0], programs[1])
-				now.holds(t, promised, "field pushctl:")
-			})
-		}
+	old := testrelease.Programs(t, testrelease.Latest)
+	for name, programs := range map[string][2]string{"old pushctl, new node": {old, bin}, "new pushctl, old node": {bin, old}} {
+		t.Run(name, func(t *testing.T) {
+			now := list{}
+			now.use(t, programs[0], programs[1])
+			now.holds(t, "field pushctl:")
+		})
 	}
 }
 
-// holds reports the promises with a beginning that are not kept.
-func (l list) holds(t *testing.T, promised list, beginning string) {
+// holds reports the promises of the last release that have a prefix and are not kept.
+func (l list) holds(t *testing.T, prefix string) {
 	t.Helper()
-	for _, p := range slices.Sorted(maps.Keys(promised)) {
-		if !l[p] && strings.HasPrefix(p, beginning) {
-			t.Errorf("no longer there: %s", p)
+	for _, p := range testrelease.Promises(t, "../testdata", "promises.txt") {
+		if !l[p] && strings.HasPrefix(p, prefix) {
+			t.Errorf("no longer there, and not listed in breaks.txt: %s", p)
 		}
 	}
 }

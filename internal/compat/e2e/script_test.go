@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/testsupport/testprogram"
-	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
 )
 
 // scriptFile explains its own syntax.
@@ -30,9 +29,8 @@ type script struct {
 
 type step struct {
 	line       int
-	since      string // the first release that can run the step
 	verb, rest string
-	known      []string // "RELEASE DIFFERENCE"
+	changed    []string // prefixes of the intended differences
 }
 
 func readScript(t *testing.T) *script {
@@ -41,20 +39,17 @@ func readScript(t *testing.T) *script {
 		t.Fatal(err)
 	}
 	s := new(script)
-	since := testrelease.V010
 	for i, line := range strings.Split(string(text), "\n") {
 		verb, rest, _ := strings.Cut(strings.TrimSpace(line), " ")
 		switch verb {
 		case "", "#":
-		case "since":
-			since = rest
 		case "varies":
 			s.varies = append(s.varies, strings.Fields(rest)...)
-		case "known":
+		case "changed":
 			last := &s.steps[len(s.steps)-1]
-			last.known = append(last.known, rest)
+			last.changed = append(last.changed, rest)
 		default:
-			s.steps = append(s.steps, step{line: i + 1, since: since, verb: verb, rest: rest})
+			s.steps = append(s.steps, step{line: i + 1, verb: verb, rest: rest})
 		}
 	}
 	return s
@@ -63,19 +58,12 @@ func readScript(t *testing.T) *script {
 // An outcome is what a program would see of a step, as a JSON object.
 type outcome = map[string]any
 
-// run starts a node, and returns the outcomes of the steps that a release can run.
-func (s *script) run(t *testing.T, programs, release string) []outcome {
-	flags := []string{"--knob", "publish.wait=30s"} // the counts are final, also on a busy machine
-	if release != testrelease.V010 {
-		flags = append(flags, storeFlags...)
-	}
+// run starts a node, and returns the outcomes of the steps.
+func (s *script) run(t *testing.T, programs string) []outcome {
+	flags := slices.Concat(storeFlags, []string{"--knob", "publish.wait=30s"}) // the counts are final, also on a busy machine
 	r := &runner{Node: testprogram.Start(t, programs, "", flags...), programs: programs, clients: map[string]*testprogram.Client{}}
-	all := testrelease.All()
 	var outcomes []outcome
 	for _, step := range s.steps {
-		if slices.Index(all, step.since) > slices.Index(all, release) {
-			break
-		}
 		outcomes = append(outcomes, r.do(step))
 	}
 	return outcomes

@@ -114,7 +114,7 @@ func checkMessages(n *testprogram.Node, pos string) {
 // TestStoreWrittenByReleases has each release write new messages, because the messages of the samples expire.
 func TestStoreWrittenByReleases(t *testing.T) {
 	t.Parallel()
-	for _, release := range []string{testrelease.V020, testrelease.V030, testrelease.V040, testrelease.V050, testrelease.V060, testrelease.V070} {
+	for _, release := range testrelease.All()[1:] { // 0.1.0 has no store
 		t.Run(release, func(t *testing.T) { testStoreWrittenBy(t, testrelease.Programs(t, release)) })
 	}
 }

@@ -18,13 +18,14 @@ const (
 	V050          = "7085f0d5" // release 0.5.0
 	V060          = "674eebc7" // release 0.6.0
 	V070          = "10fe4d2c" // release 0.7.0
+	V080          = "5af88bda" // release 0.8.0
 )
 
 // Latest is the last release.
-const Latest = V070
+const Latest = V080
 
 // All returns the commits of the releases, oldest first.
-func All() []string { return []string{V010, V020, V030, V040, V050, V060, V070} }
+func All() []string { return []string{V010, V020, V030, V040, V050, V060, V070, V080} }
 
 // Older returns the releases before the last one, which only the long tier compares with.
 func Older() []string { return All()[:len(All())-1] }

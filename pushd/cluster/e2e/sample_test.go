@@ -47,6 +47,10 @@ func sampleOf070() sample {
 	return sample{testrelease.V070, "7F2IMSQBWL6FZT2KCOVIWMGZ4K", "g4ozvp6j5yc0241p-0-1798860473286351", time.Date(2028, 1, 2, 0, 0, 0, 0, time.UTC)}
 }
 
+func sampleOf080() sample {
+	return sample{testrelease.V080, "VJCDPVZ7DDM4PEURHMMQRBFGKI", "5ny4lp3p7qc0241p-0-1799101201013596", time.Date(2028, 1, 4, 0, 0, 0, 0, time.UTC)}
+}
+
 func (s sample) file(name string) string {
 	return "../../../internal/compat/testdata/" + s.commit + "/" + name
 }
@@ -59,6 +63,8 @@ func TestHostOfRelease060Opens(t *testing.T) { openSample(t, sampleOf060()) }
 
 func TestHostOfRelease070Opens(t *testing.T) { openSample(t, sampleOf070()) }
 
+func TestHostOfRelease080Opens(t *testing.T) { openSample(t, sampleOf080()) }
+
 func TestBackupOfRelease040Restores(t *testing.T) { restoreSample(t, sampleOf040()) }
 
 func TestBackupOfRelease050Restores(t *testing.T) { restoreSample(t, sampleOf050()) }
@@ -66,6 +72,8 @@ func TestBackupOfRelease050Restores(t *testing.T) { restoreSample(t, sampleOf050
 func TestBackupOfRelease060Restores(t *testing.T) { restoreSample(t, sampleOf060()) }
 
 func TestBackupOfRelease070Restores(t *testing.T) { restoreSample(t, sampleOf070()) }
+
+func TestBackupOfRelease080Restores(t *testing.T) { restoreSample(t, sampleOf080()) }
 
 // unpackSample puts the sample's files where its configuration expects them.
 func unpackSample(t *testing.T, s sample) {

@@ -1,4 +1,5 @@
-import { type Connection, type Message, type Options, type Subscription, type SubscriptionOptions } from "./index-0.5.0.js";
+import { type Connection, type Message, type Options, type Subscription, type SubscriptionOptions } from "./index-0.8.0.js";
+export { streamText, type SavedText, type TextOptions, type TextStream } from "./views-0.8.0.js";
 /** A user in a presence group. `info` is the `member_info` claim of their token. */
 export interface Member {
     user: string;
@@ -51,24 +52,3 @@ export interface RoomConnection extends Connection {
 }
 /** Connects like the core's `connect`. The connection's subscriptions have the features of rooms. */
 export declare function connect(url: string, options?: Partial<Options>): RoomConnection;
-/** A text with the position after it. */
-export interface SavedText {
-    text: string;
-    pos: string;
-}
-export interface TextStream extends Pick<Subscription, "ready" | "close"> {
-    /** Returns the state to pass as `saved` after a reload. */
-    readonly save: () => SavedText;
-}
-export interface TextOptions {
-    saved?: SavedText | null;
-    /** Fetches the text so far from your back end: after the join, and whenever chunks are missing. A failure is retried for 31 s. */
-    load(): Promise<string>;
-    /** Receives the whole text each time it has grown. */
-    onText(text: string): void;
-}
-/** Follows a text that is published in chunks `{at, text}`, where `at` counts UTF-16 code units. */
-export declare function streamText(connection: {
-    readonly state?: string;
-    subscribe(group: string, options: SubscriptionOptions): Subscription;
-}, group: string, options: TextOptions): TextStream;

@@ -1,14 +1,14 @@
-// The type checker fails here if a program written against release 0.6.0 would no longer compile.
+// The type checker fails here if a program written against release 0.8.0 would no longer compile.
 import * as index from "../../src/index.js";
-import type * as oldIndex from "./index-0.6.0.js";
+import type * as oldIndex from "./index-0.8.0.js";
 import * as publish from "../../src/publish.js";
-import type * as oldPublish from "./publish-0.6.0.js";
+import type * as oldPublish from "./publish-0.8.0.js";
 import * as rooms from "../../src/rooms.js";
-import type * as oldRooms from "./rooms-0.6.0.js";
+import type * as oldRooms from "./rooms-0.8.0.js";
 import * as react from "../../src/react.js";
-import type * as oldReact from "./react-0.6.0.js";
+import type * as oldReact from "./react-0.8.0.js";
 import * as backend from "../../src/backend.js";
-import type * as oldBackend from "./backend-0.6.0.js";
+import type * as oldBackend from "./backend-0.8.0.js";
 import type { Keeps } from "./compatible.js";
 
 export const modules: [typeof oldIndex, typeof oldPublish, typeof oldRooms, typeof oldReact, typeof oldBackend] = [index, publish, rooms, react, backend];

@@ -1,4 +1,4 @@
-import type { Message, Subscription, SubscriptionOptions } from "./api-0.6.0.js";
+import type { Message, Subscription, SubscriptionOptions } from "./api-0.8.0.js";
 type Stored = Message & {
     seq: number;
 };
@@ -10,8 +10,23 @@ interface Page {
 type WithHistory = Subscription & {
     history(after?: number): Promise<Page>;
 };
-/** Subscribes with handlers that get the group's history first, and the missed part of it after each gap. */
-export declare function withHistory<T extends WithHistory>(subscribe: (handlers: SubscriptionOptions) => T, options: SubscriptionOptions, disconnected: () => boolean, isOwn: (message: Message) => boolean): T;
+/** Recognizes the messages that a view has delivered, from the history or live. */
+export declare class Delivered {
+    #private;
+    readonly group: string;
+    /** The position in the store up to which all lines were delivered. Later lines are among the recent messages. */
+    after: number;
+    /** The history was read once. From then on, the page has shown its own lines, which the publisher sends with `except`. */
+    loaded: boolean;
+    constructor(group: string);
+    isRecent({ id, storeSeq }: Message): boolean;
+    /** The time tells a duplicate from a new message in a store that was set back. */
+    isEarlier({ storeSeq, time }: Message): boolean;
+    add({ id, storeSeq, time }: Message): void;
+    advance({ storeSeq, time }: Pick<Message, "storeSeq" | "time">): void;
+}
+/** Subscribes with handlers that get the group's history first, and the missed part of it after each gap. `delivered` may be from an earlier subscription. */
+export declare function withHistory<T extends WithHistory>(subscribe: (handlers: SubscriptionOptions) => T, options: SubscriptionOptions, disconnected: () => boolean, isOwn: (message: Message) => boolean, delivered?: Delivered): T;
 /** The stored messages that a subscription has missed. */
 interface Missed {
     /** The position in the store up to which the subscription is complete. */

@@ -1,4 +1,4 @@
-import type { Message, Options, Result } from "./publish-0.7.0.js";
+import type { Message, Options, Result } from "./publish-0.8.0.js";
 export interface Claims {
     user: string;
     /** Seconds until the token expires. */

@@ -1,9 +1,0 @@
-import type { Connection, Options } from "./api-0.7.0.js";
-export type { Connection, Gap, Message, Options, Presence, PushError, SocketClass, State, Subscription, SubscriptionOptions, Why } from "./api-0.7.0.js";
-/**
- * Connects to a node and stays connected.
- *
- * @param url of `/connect` on the client listener, `https:` or `wss:`; relative to the page in browsers.
- * With that of `/v1/dispatch` the fleet is asked where to connect.
- */
-export declare function connect(url: string, options?: Partial<Options>): Connection;
