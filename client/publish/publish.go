@@ -10,6 +10,8 @@
 //   - Each message has an ID, by which the nodes drop a retry that they have had in the last minute. A node's crash can
 //     still cause a duplicate.
 //   - A [Result] counts the connections that have accepted the message. It does not show that a client has handled it.
+//   - A message of the Class "stored" succeeds only if it is stored for all its recipients. Otherwise the error comes
+//     with the counts so far, and sending the message again with the same ID completes it.
 //   - A user who is offline gets the message later only if its Class is "stored", or if a client resumes soon.
 //   - Queued messages are held in memory, and are lost if your program exits before Flush returns.
 package publish
@@ -54,7 +56,8 @@ type Result struct {
 	Dropped   map[string]int `json:"dropped"` // by reason, as in docs/protocol.md
 	Pending   int            `json:"pending"` // not known in time
 
-	// NotStored says that a message of the class "stored" was not written to disk, usually because the fleet has no store.
+	// NotStored says that a message of the class "stored" is not known to be on disk for all its recipients. It comes
+	// with an error.
 	NotStored bool `json:"not_stored,omitempty"`
 }
 
@@ -97,6 +100,8 @@ type Publisher struct {
 	made    int
 	waiting []*message
 	idle    chan struct{} // closed when nothing waits; nil: nothing does
+
+	unreported error // the first failure, since the last Flush, of a message without a callback
 }
 
 type message struct {
@@ -164,20 +169,24 @@ func (p *Publisher) Queue(ctx context.Context, m Message, done func(Result, erro
 	return nil
 }
 
-// Flush returns when no message is unanswered. A program calls it before it ends.
+// Flush returns when no message is unanswered. A program calls it before it ends. If a message that was queued without
+// a callback has failed since the last Flush, the error is that of the first such message.
 func (p *Publisher) Flush(ctx context.Context) error {
 	p.mu.Lock()
 	idle := p.idle
 	p.mu.Unlock()
-	if idle == nil {
-		return nil
+	if idle != nil {
+		select {
+		case <-idle:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
 	}
-	select {
-	case <-idle:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	err := p.unreported
+	p.unreported = nil
+	return err
 }
 
 // encode writes the line of a message.

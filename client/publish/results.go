@@ -67,7 +67,7 @@ func (p *Publisher) answers(r io.Reader, batch []*message) error {
 // apply settles a message with its result, or returns the reason to send it again.
 func (p *Publisher) apply(a lineResult, m *message, mayLeave bool) error {
 	if a.Code != "" {
-		p.settle(m, Result{}, &Error{a.Code, a.Error})
+		p.fail(m, &Error{a.Code, a.Error})
 		return nil
 	}
 	if a.Isolated {
@@ -87,6 +87,10 @@ func (p *Publisher) apply(a lineResult, m *message, mayLeave bool) error {
 	}
 	// A duplicate says nothing about the first message with its ID.
 	r.NotStored = m.store && r.Stored == 0 && r.Dropped["duplicate"] == 0
+	if r.NotStored { // a node of release 0.8.0 sends the message without storing it
+		p.settle(m, r, &Error{"no_inbox", "the message was not stored, because the fleet has no message store: start a node with --inbox 1"})
+		return nil
+	}
 	p.settle(m, r, nil)
 	return nil
 }

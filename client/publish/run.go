@@ -93,8 +93,15 @@ func (p *Publisher) giveUp(why error) {
 
 func (p *Publisher) reject(messages []*message, e *Error) {
 	for _, m := range messages {
-		p.settle(m, Result{}, e)
+		p.fail(m, e)
 	}
+}
+
+// fail settles a message with an error, and with the counts of its earlier attempts.
+func (p *Publisher) fail(m *message, e *Error) {
+	r := m.earlier
+	r.NotStored = m.store
+	p.settle(m, r, e)
 }
 
 func (p *Publisher) settle(m *message, r Result, err error) {
@@ -102,6 +109,9 @@ func (p *Publisher) settle(m *message, r Result, err error) {
 	i := slices.Index(p.waiting, m)
 	if i >= 0 {
 		p.waiting = slices.Delete(p.waiting, i, i+1)
+		if m.done == nil && p.unreported == nil {
+			p.unreported = err
+		}
 	}
 	p.mu.Unlock()
 	if i < 0 {

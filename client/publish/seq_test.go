@@ -24,7 +24,7 @@ func TestRetryOfAStoredMessageCountsAsStored(t *testing.T) {
 	}
 }
 
-func TestResultSaysThatAMessageWasNotStored(t *testing.T) {
+func TestMessageThatWasNotStoredIsAnError(t *testing.T) {
 	f := func(class, response string, want bool) {
 		t.Helper()
 		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
@@ -32,13 +32,28 @@ func TestResultSaysThatAMessageWasNotStored(t *testing.T) {
 		}))
 		defer node.Close()
 		r, err := New([]string{node.URL}, Options{}).Send(t.Context(), Message{User: "ann", Class: class})
-		if err != nil || r.NotStored != want {
+		if (err != nil) != want || r.NotStored != want {
 			t.Errorf("%s, %s: %+v, %v", class, response, r, err)
 		}
 	}
 	f("stored", `"delivered":1`, true)
 	f("stored", `"absent":1`, true)
+	f("stored", `"code":"no_inbox","error":"no store"`, true)
 	f("stored", `"stored":1,"seq":7`, false)
 	f("stored", `"dropped":{"duplicate":1}`, false)
 	f("", `"delivered":1`, false)
+}
+
+func TestFlushReportsAFailureWithoutACallback(t *testing.T) {
+	node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		io.WriteString(w, `{"line":1,"code":"no_inbox","error":"no store"}`+"\n")
+	}))
+	defer node.Close()
+	p := New([]string{node.URL}, Options{})
+	if err := p.Queue(t.Context(), Message{User: "ann", Class: "stored"}, nil); err != nil {
+		t.Fatal(err)
+	}
+	if first, second := p.Flush(t.Context()), p.Flush(t.Context()); first == nil || second != nil {
+		t.Errorf("Flush returned %v and then %v, want the error once", first, second)
+	}
 }

@@ -39,16 +39,14 @@ def relay(db: sqlite3.Connection, url: str, api_token: str = "") -> int:
     rows = db.execute("SELECT id, message FROM outbox WHERE error IS NULL ORDER BY rowid LIMIT 100").fetchall()
     for message_id, text in rows:
         try:
-            result = publish(url, {**_parse(text), "id": message_id, "class": "stored"}, api_token)
+            publish(url, {**_parse(text), "id": message_id, "class": "stored"}, api_token)
         except Refused as refusal:
             if refusal.status not in (400, 413):
-                raise  # the URL or the token is wrong, so the row must wait
+                raise  # the URL or the token is wrong, or the fleet has no store, so the row must wait
             with db:
                 db.execute("UPDATE outbox SET error = ? WHERE id = ?", (str(refusal), message_id))
             print(f"{message_id} was refused: {refusal}", flush=True)
             continue
-        if "seq" not in result:
-            raise RuntimeError(f"{message_id} was not stored: the fleet needs a message store")
         # After a crash at this point, the row is published again with the same id.
         with db:
             db.execute("DELETE FROM outbox WHERE id = ?", (message_id,))

@@ -97,9 +97,9 @@ func storeSlow(s, before *pushdapi.Stats) string {
 	return when(s.StaleSeconds > staleMax.Seconds(), "the NATS server has not responded for %s, probably because of a slow disk; its metrics are that old", units.Seconds(s.StaleSeconds))
 }
 
-// notStored lasts until the fleet has a store, because a rare message that is lost must not go unnoticed.
+// notStored lasts until the fleet has a store, because a rare message that is refused must not go unnoticed.
 func notStored(s, _ *pushdapi.Stats) string {
 	return when(s.Inbox == nil && s.Totals.Unstored > 0,
-		"the fleet has no store, so %s of the class stored could reach only connected clients; start a node with --inbox 1, or publish with another class and restart this node",
+		"the fleet has no store, so the node has refused %s of the class stored; start a node with --inbox 1, or publish with another class and restart this node",
 		units.Plural(s.Totals.Unstored, "message"))
 }

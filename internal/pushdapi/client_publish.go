@@ -8,8 +8,10 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"net/url"
+	"time"
 )
 
 // Send publishes one message to users or a group.
@@ -56,7 +58,7 @@ type Publisher struct {
 
 // Publish opens a stream. onResult (may be nil) gets each line that the node
 // answers, on a goroutine that ends with Close or ctx; each asks for one
-// answer per message instead of counts every 50 ms.
+// answer per message instead of counts every 50 ms. Behind a proxy that is not full duplex, all lines come at the end.
 func (c *Client) Publish(ctx context.Context, each bool, onResult func(PublishResult)) *Publisher {
 	q := url.Values{}
 	if each {
@@ -72,9 +74,14 @@ func (c *Client) PublishStrict(ctx context.Context, onResult func(PublishResult)
 	return c.publish(ctx, url.Values{"results": {"refused"}}, onResult)
 }
 
-// PublishBatch publishes lines in one request, on a connection that stays open, and returns the counts.
+// PublishBatch publishes lines in one request, on a connection that stays open, and returns the counts. The result's
+// Error says if a line has failed.
 func (c *Client) PublishBatch(ctx context.Context, lines []byte) (PublishResult, error) {
-	return c.publishStream(ctx, nil, bytes.NewReader(lines), nil)
+	resp, err := c.open(ctx, http.MethodPost, "/v1/publish", url.Values{"results": {"refused"}}, bytes.NewReader(lines))
+	if err != nil {
+		return PublishResult{}, err
+	}
+	return readResults(resp, nil)
 }
 
 func (c *Client) publish(ctx context.Context, q url.Values, onResult func(PublishResult)) *Publisher {
@@ -82,18 +89,62 @@ func (c *Client) publish(ctx context.Context, q url.Values, onResult func(Publis
 	p := &Publisher{w: bufio.NewWriterSize(w, 64<<10), pipe: w, done: make(chan struct{})}
 	go func() { // ended by Close or ctx
 		defer close(p.done)
-		p.last, p.err = c.publishStream(ctx, q, r, onResult)
+		defer context.AfterFunc(ctx, func() { r.CloseWithError(ctx.Err()) })() // net/http waits for the body
+		var resp *http.Response
+		if resp, p.err = c.openStream(ctx, q, r); p.err == nil {
+			p.last, p.err = readResults(resp, onResult)
+		}
 		// A sender that is still writing must learn that nobody reads.
 		r.CloseWithError(cmp.Or(p.err, io.ErrClosedPipe))
 	}()
 	return p
 }
 
-func (c *Client) publishStream(ctx context.Context, q url.Values, body io.Reader, onResult func(PublishResult)) (last PublishResult, err error) {
-	resp, err := c.open(ctx, http.MethodPost, "/v1/publish", q, body)
-	if err != nil {
-		return last, err
+// duplexWait is how long a live stream waits for the head of its response.
+const duplexWait = 2 * time.Second
+
+// openStream asks for live results, but sends the body only if the response begins without it. A proxy that would
+// discard a part of the body cannot do that, and behind such a proxy the results come at the end. The second attempt
+// is for a node that was only slow.
+func (c *Client) openStream(ctx context.Context, q url.Values, body io.Reader) (*http.Response, error) {
+	live := url.Values{"live": {"1"}}
+	maps.Copy(live, q)
+	for range 2 {
+		gate := &gatedBody{ctx: ctx, next: make(chan io.Reader, 1)}
+		late := time.AfterFunc(duplexWait, func() { gate.next <- http.NoBody })
+		resp, err := c.open(ctx, http.MethodPost, "/v1/publish", live, gate)
+		if err != nil {
+			return nil, err
+		}
+		if late.Stop() {
+			gate.next <- body
+			return resp, nil
+		}
+		resp.Body.Close()
 	}
+	held := url.Values{"live": {"0"}, "results": {cmp.Or(q.Get("results"), "refused")}}
+	return c.open(ctx, http.MethodPost, "/v1/publish", held, body)
+}
+
+// gatedBody is a request body whose reads wait until its source is chosen.
+type gatedBody struct {
+	ctx    context.Context
+	next   chan io.Reader
+	source io.Reader
+}
+
+func (g *gatedBody) Read(p []byte) (int, error) {
+	if g.source == nil {
+		select {
+		case g.source = <-g.next:
+		case <-g.ctx.Done():
+			return 0, g.ctx.Err()
+		}
+	}
+	return g.source.Read(p)
+}
+
+func readResults(resp *http.Response, onResult func(PublishResult)) (last PublishResult, err error) {
 	defer resp.Body.Close()
 	err = lines(resp.Body, func(line []byte) error {
 		last = PublishResult{}

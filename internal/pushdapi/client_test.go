@@ -191,9 +191,17 @@ func TestTraceEndedByNode(t *testing.T) {
 	}
 }
 
+// beginLive sends the head of a response before the request's body is read.
+func beginLive(w http.ResponseWriter) {
+	c := http.NewResponseController(w)
+	_ = c.EnableFullDuplex()
+	_ = c.Flush()
+}
+
 func TestPublish(t *testing.T) {
 	c := serve(t, func(w http.ResponseWriter, r *http.Request) {
-		if r.URL.RawQuery != "results=each" {
+		beginLive(w)
+		if r.URL.RawQuery != "live=1&results=each" {
 			t.Errorf("query %q", r.URL.RawQuery)
 		}
 		n := uint64(0)
@@ -222,6 +230,7 @@ func TestPublish(t *testing.T) {
 
 func TestPublishRefused(t *testing.T) {
 	c := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Connection", "close")
 		w.WriteHeader(http.StatusServiceUnavailable)
 		io.WriteString(w, `{"code":"draining","error":"the node is stopping"}`)
 	})
@@ -234,7 +243,7 @@ func TestPublishRefused(t *testing.T) {
 }
 
 func TestPublishCutShort(t *testing.T) {
-	c := serve(t, func(w http.ResponseWriter, r *http.Request) { io.Copy(io.Discard, r.Body) })
+	c := serve(t, func(w http.ResponseWriter, r *http.Request) { beginLive(w); io.Copy(io.Discard, r.Body) })
 	p := c.Publish(t.Context(), false, nil)
 	if _, err := p.Close(); !errors.Is(err, io.ErrUnexpectedEOF) {
 		t.Errorf("no last line: %v, want an unexpected EOF", err)

@@ -59,8 +59,8 @@ type PublishResult struct {
 	Line  uint64 `json:"line,omitempty"` // with results=each, or of a line that was refused: 1-based
 	ID    string `json:"id,omitempty"`
 	Result
-	Code  string `json:"code,omitempty"`  // of a line that was refused: one stable word
-	Error string `json:"error,omitempty"` // with done: why not all lines were accepted
+	Code  string `json:"code,omitempty"`  // of a line that was refused, or "store" with done: one stable word
+	Error string `json:"error,omitempty"` // why a line was refused or not stored; with done: why the request is incomplete
 	Done  bool   `json:"done,omitempty"`  // last line; counts are of the whole stream
 
 	// Isolated says, with results=each, that the message is unreachable because this node is cut off from most others.

@@ -125,7 +125,7 @@ func (b *backEnd) want(answer, part string) {
 // stream begins to publish, and returns what the node says after the first line.
 func (b *backEnd) stream(t *testing.T, token string) io.Reader {
 	t.Helper()
-	c := b.command(token, "/v1/publish", "-X", "POST", "-T", ".") // which reads answers meanwhile, unless it has a --max-time
+	c := b.command(token, "/v1/publish?live=1", "-X", "POST", "-T", ".") // which reads answers meanwhile, unless it has a --max-time
 	in, more, err := os.Pipe()
 	if err != nil {
 		t.Fatal(err)

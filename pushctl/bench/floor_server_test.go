@@ -187,7 +187,7 @@ func (s *floorServer) request(fd int, c *floorConn) {
 		if user < floorUsers {
 			s.users[user] = int32(fd)
 		}
-	case bytes.HasPrefix(head, []byte("POST /v1/publish ")):
+	case bytes.HasPrefix(head, []byte("POST /v1/publish?")):
 		s.reply(fd, "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n")
 		c.kind = floorPublish
 		rest := s.publish(fd, c, body)

@@ -114,7 +114,7 @@ func BenchmarkStreamTCP(b *testing.B) {
 	}
 	defer c.Close()
 	go io.Copy(io.Discard, c) // ends with Close
-	fmt.Fprintf(c, "POST /v1/publish HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n")
+	fmt.Fprintf(c, "POST /v1/publish?live=1 HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n")
 	chunk := fmt.Appendf(nil, "%x\r\n%s\r\n", len(text), text)
 	b.ReportAllocs()
 	n := 0

@@ -4,12 +4,10 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
-	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
 // discardMax limits the bytes of an unpublished body that are read, so that its sender gets to read the response.
@@ -23,11 +21,16 @@ type publishOptions struct {
 	live   bool // the response may begin before the body has ended
 }
 
+// summarizes reports whether the publisher reads no results before the last one, so that the status can describe the
+// whole request.
+func (o *publishOptions) summarizes() bool { return !o.live && !o.each && !o.allBad }
+
 // servePublish publishes one message per line.
 //
 // A proxy that is built on net/http, such as Caddy or Traefik, discards pieces of the body that it is still forwarding
-// as soon as it passes on the head of the response. The remaining pieces can join into valid messages. So unless the
-// stream is live, no line is published that was read after the response began.
+// as soon as it passes on the head of the response. The remaining pieces can join into valid messages. Such a proxy
+// need not add any header. So unless the publisher asks for a live stream, no line is published that was read after the
+// response began.
 func (p *Server) servePublish(w http.ResponseWriter, r *http.Request) {
 	o, err := p.publishOptionsOf(r)
 	if err != nil {
@@ -66,12 +69,8 @@ func (p *Server) publishOptionsOf(r *http.Request) (o publishOptions, err error)
 			Message: "a publish stream without a Content-Length needs HTTP/1.1; use it, or POST /v1/send"}
 	}
 	o.each, o.allBad = results == "each", results == "refused"
-	o.live = r.ContentLength < 0 && (live == "1" || live == "" && !proxied(r))
+	o.live = r.ContentLength < 0 && live == "1"
 	return o, nil
-}
-
-func proxied(r *http.Request) bool {
-	return slices.ContainsFunc(wire.ProxyHeaders(), func(name string) bool { return len(r.Header.Values(name)) > 0 })
 }
 
 // skipBody prepares a refusal. A proxy that cannot send the whole body may report an error of its own instead.

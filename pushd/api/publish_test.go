@@ -77,6 +77,7 @@ func TestNoResponseBeforeTheBodyHasEnded(t *testing.T) {
 	f("?results=refused HTTP/1.1", chunked+"X-Forwarded-For: 192.0.2.1\r\n", 100, 1)
 	f("?results=each HTTP/1.1", chunked+"Via: 1.1 proxy\r\n", 100, 102)
 	f("?live=0 HTTP/1.1", chunked, 100, 1)
+	f(" HTTP/1.1", chunked, 100, 1)
 }
 
 func TestStreamStaysLiveBehindAProxyOnRequest(t *testing.T) {
@@ -92,12 +93,33 @@ type smallWrites struct{ io.Reader }
 
 func (s smallWrites) Read(b []byte) (int, error) { return s.Reader.Read(b[:min(len(b), 333)]) }
 
+// silentProxy forwards to the rig, and adds no header.
+func silentProxy(t *testing.T, r *rig) *httptest.Server {
+	target := &url.URL{Scheme: "http", Host: serveDirect(t, r.mux)}
+	proxy := httptest.NewServer(&httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) { r.SetURL(target) }})
+	t.Cleanup(proxy.Close)
+	return proxy
+}
+
+func TestStreamOfPushctlLosesNothingBehindAProxy(t *testing.T) {
+	t.Parallel()
+	const lines = 20_000
+	p := pushdapi.New(silentProxy(t, newRig(t)).Listener.Addr().String(), pushdapi.Options{}).Publish(t.Context(), false, nil)
+	for range lines {
+		if err := p.Send(&pushdapi.Send{User: "bob", Data: []byte("1")}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	if last, err := p.Close(); err != nil || last.Delivered != lines || last.Error != "" {
+		t.Errorf("the last result is %+v, %v", last, err)
+	}
+}
+
 func TestProxyOfNetHTTPChangesNoMessage(t *testing.T) {
 	f := func(query string, lines int, sized bool) {
 		t.Helper()
 		r := newRig(t)
-		proxy := httptest.NewServer(httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: serveDirect(t, r.mux)}))
-		defer proxy.Close()
+		proxy := silentProxy(t, r)
 		data := func(i int) string { return strings.Repeat(fmt.Sprint(i, ";"), 50) }
 		var body strings.Builder
 		for i := range lines {

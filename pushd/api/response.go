@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"net"
@@ -17,8 +18,8 @@ const resultTimeout = 10 * time.Second
 type response interface {
 	// write may block for resultTimeout.
 	write(lines []byte)
-	// end writes the last lines.
-	end(lines []byte)
+	// end writes the last lines. The status counts only if nothing has been written before.
+	end(status int, lines []byte)
 }
 
 var asLines = []string{"application/x-ndjson"} // never changed
@@ -26,6 +27,7 @@ var asLines = []string{"application/x-ndjson"} // never changed
 // batchResponse responds to a request whose body has been read.
 type batchResponse struct {
 	w      http.ResponseWriter
+	begun  bool
 	failed bool
 }
 
@@ -36,13 +38,17 @@ func newBatchResponse(w http.ResponseWriter) batchResponse {
 }
 
 func (b *batchResponse) write(lines []byte) {
-	b.end(lines)
+	b.end(http.StatusOK, lines)
 	b.failed = b.failed || http.NewResponseController(b.w).Flush() != nil
 }
 
-func (b *batchResponse) end(lines []byte) {
+func (b *batchResponse) end(status int, lines []byte) {
 	if b.failed {
 		return
+	}
+	if !b.begun {
+		b.begun = true
+		b.w.WriteHeader(status)
 	}
 	_ = http.NewResponseController(b.w).SetWriteDeadline(time.Now().Add(resultTimeout)) // the write reports a closed connection
 	_, err := b.w.Write(lines)
@@ -54,6 +60,7 @@ type streamResponse struct {
 	conn    net.Conn
 	out     io.Writer
 	chunked bool // false for HTTP/1.0
+	status  int  // 0 is 200
 	begun   bool
 	failed  bool
 }
@@ -77,7 +84,8 @@ func (s *streamResponse) head() []byte {
 		return nil
 	}
 	s.begun = true
-	head := "HTTP/1.1 200 OK\r\nContent-Type: application/x-ndjson\r\nCache-Control: no-store\r\n"
+	s.status = cmp.Or(s.status, http.StatusOK)
+	head := fmt.Sprintf("HTTP/1.1 %d %s\r\nContent-Type: application/x-ndjson\r\nCache-Control: no-store\r\n", s.status, http.StatusText(s.status))
 	if s.chunked {
 		head += "Transfer-Encoding: chunked\r\n"
 	}
@@ -96,7 +104,8 @@ func (s *streamResponse) write(lines []byte) { s.raw(s.frame(lines)) }
 
 // end uses a single write. A proxy that is built on net/http can close the connection as soon as it has passed on
 // the head, and then forwards only what arrived together with the head.
-func (s *streamResponse) end(lines []byte) {
+func (s *streamResponse) end(status int, lines []byte) {
+	s.status = status
 	b := s.frame(lines)
 	if s.chunked {
 		b = append(b, "0\r\n\r\n"...)
@@ -150,15 +159,15 @@ func (h *heldResponse) addBlock() {
 	}
 }
 
-func (h *heldResponse) end(lines []byte) {
+func (h *heldResponse) end(status int, lines []byte) {
 	if len(h.blocks) == 1 { // a short response takes one write
-		h.next.end(append(h.blocks[0], lines...))
+		h.next.end(status, append(h.blocks[0], lines...))
 		return
 	}
 	for _, block := range h.blocks {
 		h.next.write(block)
 	}
-	h.next.end(lines)
+	h.next.end(status, lines)
 }
 
 // close frees the memory.

@@ -27,7 +27,7 @@ func TestShortHeldResponseTakesOneWrite(t *testing.T) {
 			var got writes
 			held := &heldResponse{next: &streamResponse{conn: conn, out: &got, chunked: chunked}}
 			held.write([]byte(earlier))
-			held.end([]byte("last\n"))
+			held.end(200, []byte("last\n"))
 			if len(earlier) < heldBlock && len(got) != 1 {
 				t.Errorf("got the writes %q", got)
 			}

@@ -3,6 +3,7 @@ package api
 import (
 	"encoding/json"
 	"fmt"
+	"net/http"
 	"strconv"
 	"strings"
 	"sync"
@@ -63,7 +64,7 @@ func (w *results) add(lines uint64) {
 	}
 }
 
-func (w *results) reportsCounts() bool { return !w.each && !w.totalsOnly }
+func (w *results) reportsCounts() bool { return !w.each && !w.totalsOnly && !w.summarizes() }
 
 // badLine reports a line that is not a valid message, without ?results=each.
 func (w *results) badLine(line uint64, why error) {
@@ -81,14 +82,14 @@ func (w *results) relieve() {
 	w.mu.Lock()
 	many := len(w.waiting) >= waitingMax
 	w.mu.Unlock()
-	if many {
+	if many && !w.summarizes() { // errorsMax limits the results of a summary
 		w.fire()
 	}
 }
 
 // arm schedules fire after d, unless it is already scheduled earlier.
 func (w *results) arm(d time.Duration) {
-	if w.closed || w.armed && (d > 0 || !w.timer.Stop()) {
+	if w.closed || w.summarizes() || w.armed && (d > 0 || !w.timer.Stop()) {
 		return
 	}
 	w.armed = true
@@ -133,7 +134,7 @@ func (w *results) fire() {
 func (w *results) read() totals {
 	t := w.now
 	t.Counts = w.receipt.Counts()
-	t.Pending = 0
+	t.Pending, t.Writing = 0, 0
 	return t
 }
 
@@ -154,10 +155,13 @@ func (t totals) since(old *totals) totals {
 func (w *results) line(r pushdapi.PublishResult, fleet broker.Fleet) {
 	w.mu.Lock()
 	w.now.lines++
-	now := w.read()
+	now := totals{w.now.lines, w.receipt.Counts()}
 	d := now.since(&w.sent)
-	w.sent, d.Pending = now, w.receipt.Pending()
+	w.sent = now
 	if r.Code == "" {
+		if d.NotStored() > 0 { // without a code, which would tell the libraries not to retry
+			r.Error = notStoredText(&d.Counts)
+		}
 		r.Result = broker.Result(d.Counts)
 		r.Isolated = d.Dropped[push.DropUnreachable] > 0 && fleet != nil && fleet.CutOff()
 	} else {
@@ -193,15 +197,31 @@ func (w *results) finish(failure string) {
 	w.mu.Unlock()
 	w.writing.Lock() // waits for a fire under way
 	defer w.writing.Unlock()
-	t := w.read()
-	t.Pending = w.receipt.Pending()
-	if failure == "" && w.bad > 0 {
-		failure = fmt.Sprintf("%d of %d lines were not accepted", w.bad, t.lines)
+	counts := w.receipt.Counts()
+	last := pushdapi.PublishResult{Lines: w.now.lines, Done: true, Result: broker.Result(counts)}
+	var reasons []string
+	status := http.StatusOK
+	if failure != "" {
+		reasons = append(reasons, failure)
+	}
+	if counts.NotStored() > 0 {
+		reasons, last.Code = append(reasons, notStoredText(&counts)), push.DropStore.String()
+	}
+	if len(reasons) > 0 {
+		status = http.StatusServiceUnavailable
+	} else if w.bad > 0 {
+		status = http.StatusBadRequest
+	}
+	if w.bad > 0 && failure == "" {
+		reasons = append(reasons, fmt.Sprintf("%d of %d lines were not accepted", w.bad, last.Lines))
 		if w.bad > errorsMax && !w.allBad {
-			failure += fmt.Sprintf("; the first %d were reported", errorsMax)
+			reasons = append(reasons, fmt.Sprintf("the first %d were reported", errorsMax))
 		}
 	}
-	w.out.end(appendResult(w.waiting, pushdapi.PublishResult{Lines: t.lines, Done: true, Error: failure, Result: broker.Result(t.Counts)}))
+	if last.Error = strings.Join(reasons, "; "); !w.summarizes() {
+		status = http.StatusOK // the publisher reads the result of each line
+	}
+	w.out.end(status, appendResult(w.waiting, last))
 }
 
 // refused returns the result of an invalid line.

@@ -128,7 +128,7 @@ func (p *Server) startSend(ctx context.Context, w *httpconn.Response, sequence *
 		w.FinishDeferred()
 	}
 	o := broker.Options{Caller: callerOf(ctx), Wait: wait, MayRefuse: true, Upload: httpconn.UploadTime(w)}
-	if !p.broker.MayStart(o, m) {
+	if !p.broker.MayStart(m) {
 		defer p.messages.Put(m)
 		w.FinishDeferred()
 		counts, err := p.broker.Publish(ctx, o, m)
@@ -161,6 +161,12 @@ func (p *Server) acceptSend(ctx context.Context, w http.ResponseWriter, body []b
 	err := p.accept(access.From(ctx), body, m, all)
 	if err != nil {
 		traffic.From(ctx).WeighRefusal(tokenName(access.From(ctx)), m.Weight())
+	}
+	switch err {
+	case nil:
+	case broker.ErrNoStore:
+		refuseWithCounts(w, http.StatusNotFound, codeOf(err), err.Error(), pushdapi.Result{Dropped: map[string]uint64{push.DropStore.String(): uint64(m.Weight())}})
+	default:
 		p.refuseMessage(w, err)
 	}
 	return err == nil
@@ -175,6 +181,9 @@ func answerSend(ctx context.Context, w http.ResponseWriter, counts receipt.Count
 		} else {
 			answer(w, http.StatusOK, broker.Result(counts))
 		}
+	case broker.ErrNotStored:
+		w.Header().Set("Retry-After", "1")
+		refuseWithCounts(w, http.StatusServiceUnavailable, push.DropStore.String(), notStoredText(&counts), broker.Result(counts))
 	case broker.ErrBusy:
 		refuseBusy(ctx, w)
 	case broker.ErrMoved:
@@ -294,6 +303,17 @@ func refuse(w http.ResponseWriter, status int, code, text string) {
 	answer(w, status, &pushdapi.Error{Code: code, Message: text})
 }
 
+// refuseWithCounts is refuse with the fields of a result in the body.
+func refuseWithCounts(w http.ResponseWriter, status int, code, text string, counts pushdapi.Result) {
+	access.MarkRefused(w, code, text)
+	answer(w, status, pushdapi.PublishResult{Result: counts, Code: code, Error: text})
+}
+
+// notStoredText describes counts in which some messages were not stored.
+func notStoredText(c *receipt.Counts) string {
+	return fmt.Sprintf("%v (%d stored, %d not confirmed)", broker.ErrNotStored, c.Stored, c.NotStored())
+}
+
 const (
 	busyCode    = "busy"
 	busyMessage = "the node is overloaded: too many responses are pending; retry later or use one POST /v1/publish stream"
@@ -325,9 +345,6 @@ func refusePublish(w http.ResponseWriter, err error) {
 	case broker.ErrNoMemory:
 		w.Header().Set("Retry-After", "1")
 		refuse(w, http.StatusServiceUnavailable, push.DropMemory.String(), err.Error())
-	case broker.ErrNotStored:
-		w.Header().Set("Retry-After", "1")
-		refuse(w, http.StatusServiceUnavailable, push.DropStore.String(), err.Error())
 	}
 }
 

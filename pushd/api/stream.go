@@ -161,11 +161,7 @@ func (s *sized) Read(b []byte) (int, error) {
 
 // finish waits for the last outcomes, and ends the response.
 func (s *stream) finish(failure string) {
-	if s.out.Receipt.Pending() > 0 {
-		ctx, cancel := context.WithTimeout(context.Background(), s.wait)
-		defer cancel()
-		_ = s.out.Receipt.Wait(ctx) // the result shows what is still pending
-	}
+	s.out.Finish(s.wait)
 	s.results.finish(failure)
 }
 

@@ -168,9 +168,10 @@ type rawStream struct {
 	br *bufio.Reader
 }
 
+// dialRaw begins a request that asks for live results.
 func dialRaw(t *testing.T, network, addr, head string) *rawStream {
 	t.Helper()
-	return dialTarget(t, network, addr, " HTTP/1.1", head)
+	return dialTarget(t, network, addr, "?live=1 HTTP/1.1", head)
 }
 
 // dialTarget begins a request. target is the rest of its first line, after the path.
@@ -200,7 +201,7 @@ func (s *rawStream) chunk(text string) { s.write(fmt.Sprintf("%x\r\n%s\r\n", len
 func (s *rawStream) response() *bufio.Scanner {
 	s.t.Helper()
 	resp, err := http.ReadResponse(s.br, nil)
-	if err != nil || resp.StatusCode != 200 {
+	if err != nil || resp.Header.Get("Content-Type") != asLines[0] {
 		s.t.Fatal(resp, err)
 	}
 	return bufio.NewScanner(resp.Body)

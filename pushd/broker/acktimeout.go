@@ -4,9 +4,6 @@ import "github.com/pushfleet/pushfleet/pushd/message"
 
 // checkAckTimeout refuses a message whose event unacked could never be sent.
 func (p *Broker) checkAckTimeout(m *message.Message) error {
-	if !p.stores(m) {
-		return message.BadField("ack_timeout needs a message store: start a node with --inbox")
-	}
 	users := m.Users
 	if len(users) == 0 {
 		users = []message.Text{m.User}

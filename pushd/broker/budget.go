@@ -121,7 +121,7 @@ func (w *work) add(other work) {
 // workOf estimates the work for a message. Each stored copy costs as much as a request.
 func (p *Broker) workOf(m *message.Message) work {
 	targets, size := int64(m.Weight()), int64(len(m.Data))
-	if p.stores(m) {
+	if stores(m) {
 		return work{cost: targets * (size + overload.RequestBytes), stores: true}
 	}
 	members, remote := p.membersOf(m)
@@ -165,14 +165,14 @@ func isHeavy(cost int64) bool { return cost >= 2*overload.RequestBytes }
 // MayStart reports whether a caller may pass a message to Start. If not, the caller must finish its calls and use
 // Publish, because it could otherwise wait for the budget that those calls hold. Half of the receipts are reserved
 // for callers of Publish.
-func (p *Broker) MayStart(o Options, m *message.Message) bool {
-	return p.hasSpareReceipts() && p.budgetsOf(m).of(p.workOf(m), o.Wait > 0).HasRoom()
+func (p *Broker) MayStart(m *message.Message) bool {
+	return p.hasSpareReceipts() && p.budgetsOf(m).of(p.workOf(m), true).HasRoom()
 }
 
 func (p *Broker) hasSpareReceipts() bool { return p.Receipts.Opened() < receipt.OpenMax/2 }
 
 // admit charges the call to a budget. The error is ErrBusy or that of ctx.
-func (c *Call) admit(ctx context.Context, all *budgets, awaited bool) error {
+func (c *Call) admit(ctx context.Context, all *budgets) error {
 	if c.dataBytes >= overload.RequestBytes {
 		if all.data.Load() >= max(c.p.Messages.Max()/4, dataMin) {
 			return ErrBusy // without a delay, during which the request would keep its memory
@@ -180,7 +180,7 @@ func (c *Call) admit(ctx context.Context, all *budgets, awaited bool) error {
 		c.data = &all.data
 		c.data.Add(c.dataBytes)
 	}
-	b := all.of(c.work, awaited)
+	b := all.of(c.work, true)
 	var err error
 	if c.corked {
 		b.Take(c.cost)
@@ -205,9 +205,8 @@ func (c *Call) freeData() {
 // leavesWork reports whether a call ends while the store, the links or the loops still have much work for it. If it
 // were refunded then, the budget would keep admitting calls while the backlog grows.
 func (c *Call) leavesWork() bool {
-	unawaited := c.stores && c.until == 0
 	heavy := (isHeavy(c.cost) || c.remote) && c.p.hasSpareReceipts() // a failed node must not use up the receipts
-	return c.budget != nil && (unawaited || heavy) && c.receipt.Pending() > 0
+	return c.budget != nil && heavy && c.receipt.Pending() > 0
 }
 
 // closeWhenSettled keeps a call in its budget until all its messages have an outcome.

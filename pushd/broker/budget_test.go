@@ -208,19 +208,12 @@ func TestCallsWithManyUsersCountAsMany(t *testing.T) {
 	})
 }
 
-func TestCallsThatDoNotWaitCannotFillTheStore(t *testing.T) {
+func TestStoredMessageIsAwaitedWithoutAWait(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := busyBroker(t, false)
-		for range 5000 {
-			if _, err := b.Publish(t.Context(), broker.Options{MayRefuse: true}, parse(t, `{"user":"bob","data":1,"class":"stored"}`)); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if counts, err := b.Publish(t.Context(), broker.Options{Wait: time.Second}, parse(t, `{"user":"quiet:ann","data":1,"class":"stored"}`)); counts.Stored != 1 {
-			t.Errorf("the quiet application got %+v, %v", counts, err)
-		}
-		if synctest.Wait(); b.Receipts.Opened() > 0 {
-			t.Errorf("%d receipts are still open", b.Receipts.Opened())
+		counts, err := b.Publish(t.Context(), broker.Options{MayRefuse: true}, parse(t, `{"user":"bob","data":1,"class":"stored"}`))
+		if err != nil || counts.Stored != 1 || b.Receipts.Opened() > 0 {
+			t.Errorf("got %+v, %v, with %d open receipts", counts, err, b.Receipts.Opened())
 		}
 	})
 }
@@ -391,7 +384,7 @@ func TestFullBudgetOfTheStoreHoldsUpNothingElse(t *testing.T) {
 		}
 		f := func(body string, want bool) {
 			t.Helper()
-			if got := b.MayStart(options, parse(t, body)); got != want {
+			if got := b.MayStart(parse(t, body)); got != want {
 				t.Errorf("%s may start: %t", body, got)
 			}
 		}
@@ -422,7 +415,7 @@ func TestFloodToGroupsLeavesABoundedBacklog(t *testing.T) {
 				if backlog == 0 || backlog > overload.BudgetMin/(8<<10) {
 					t.Errorf("%d messages wait for the loop", backlog)
 				}
-				if !b.MayStart(broker.Options{}, parse(t, `{"user":"quiet:ann","data":1}`)) {
+				if !b.MayStart(parse(t, `{"user":"quiet:ann","data":1}`)) {
 					t.Error("another application has to wait")
 				}
 				loops.ReleaseHeld()
@@ -478,7 +471,7 @@ func TestMembersOnOtherNodesCount(t *testing.T) {
 					t.Errorf("%d messages wait for the other nodes, want %d", got, wantInFlight)
 				}
 				for _, other := range []string{`{"group":"quiet:hall","data":1}`, `{"user":"bob","data":1}`} {
-					if !b.MayStart(broker.Options{}, parse(t, other)) {
+					if !b.MayStart(parse(t, other)) {
 						t.Errorf("%s has to wait", other)
 					}
 				}

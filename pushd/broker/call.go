@@ -15,7 +15,7 @@ import (
 // Options are the settings of one Publish or Start.
 type Options struct {
 	Caller
-	Wait time.Duration // how long to wait for outcomes; later outcomes are reported as pending
+	Wait time.Duration // how long to wait for outcomes; later outcomes are pending, but the store is always awaited
 	Here bool          // deliver only to this node's connections
 	// MayRefuse allows ErrBusy under overload. It is for callers that pass the error on to a back end.
 	MayRefuse bool
@@ -71,7 +71,7 @@ func (p *Broker) start(ctx context.Context, o Options, corked bool, messages []*
 	c.cost = max(c.cost, overload.RequestBytes)
 	var err error
 	if o.MayRefuse && len(messages) > 0 {
-		err = c.admit(ctx, p.budgetsOf(messages[0]), o.Wait > 0)
+		err = c.admit(ctx, p.budgetsOf(messages[0]))
 	}
 	if err == nil {
 		err = c.open(ctx)
@@ -105,10 +105,10 @@ func (p *Broker) start(ctx context.Context, o Options, corked bool, messages []*
 	in.post(corked)
 	p.release()
 	c.noMemory = in.tally.Dropped[push.DropMemory] > 0 && in.tally.Published == 0
+	if c.stores {
+		o.Wait = max(o.Wait, p.storeWait())
+	}
 	if o.Wait > 0 {
-		if c.stores {
-			o.Wait = max(o.Wait, p.Inbox.Patience()+storeSlack)
-		}
 		c.until = p.Clock() + int64(o.Wait)
 	}
 	return c, nil
@@ -135,7 +135,8 @@ func (c *Call) open(ctx context.Context) error {
 }
 
 // Finish waits for the outcomes of the call and returns their sum. The messages are those given to Start, unchanged.
-// The error is ErrNoMemory or ErrNotStored.
+// The error is ErrNoMemory, or ErrNotStored unless the store has confirmed every stored message. The counts are valid
+// in both cases.
 func (c *Call) Finish(ctx context.Context, messages ...*message.Message) (receipt.Counts, error) {
 	p := c.p
 	defer func() {
@@ -169,7 +170,7 @@ func (c *Call) Finish(ctx context.Context, messages ...*message.Message) (receip
 	switch {
 	case c.noMemory:
 		return counts, ErrNoMemory
-	case counts.Dropped[push.DropStore] > 0 && counts.Stored == 0:
+	case counts.NotStored() > 0:
 		return counts, ErrNotStored
 	}
 	return counts, nil

@@ -49,7 +49,7 @@ func (in *intake) add(s *message.Message) {
 	case len(s.Users) > 0:
 		before := in.receipt.Counts()
 		for i := range s.Users {
-			if (i+1)%storeStep == 0 && in.p.stores(s) {
+			if (i+1)%storeStep == 0 && stores(s) {
 				in.keepPaceWithStore(&before)
 			}
 			in.toUser(s, &s.Users[i])
@@ -117,13 +117,10 @@ func (in *intake) toMany(s *message.Message) {
 // sendElsewhere gives a message to the store or to its owner, and reports whether it did. Both send the message back
 // to this node if it has a receiver. user is nil for a message to a group or to everybody.
 func (in *intake) sendElsewhere(s *message.Message, user *message.Text) bool {
-	if in.p.stores(s) {
+	if stores(s) {
 		in.tally.Published++
 		in.store(s, user)
 		return true
-	}
-	if wantsStore(s) {
-		in.tally.Unstored++
 	}
 	if in.fleet == nil || !in.fleet.Any() {
 		return false

@@ -38,7 +38,7 @@ func (p *Broker) MayOvertake(s *Sequence, m *message.Message) bool {
 		next.target = m.User.Val
 	}
 	switch {
-	case p.stores(m):
+	case stores(m):
 		next.path = viaStore
 	case p.Fleet != nil && p.Fleet.Any():
 		next.path = viaOwner

@@ -6,6 +6,7 @@ import (
 	"iter"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
@@ -21,13 +22,18 @@ var (
 	ErrStreams   = errors.New("too many publish streams; close one or raise the knob publish.streams_max")
 )
 
+// ErrNoStore is the error of Check for a stored message in a fleet without a store.
+var ErrNoStore error = &message.Error{Code: "no_inbox",
+	Message: "the message was not sent, because the class stored needs a message store: start a node with --inbox 1, or use another class"}
+
 // Caller identifies a publisher in the history and the traffic rankings.
 type Caller struct {
 	Token string         // the name of its API token
 	Meter *traffic.Meter // nil if its messages are not counted
 }
 
-// Check returns a *message.Error if a message has no valid target or exceeds a limit. all makes it a broadcast.
+// Check returns a *message.Error if a message has no valid target, exceeds a limit, or cannot be stored. all makes it
+// a broadcast.
 func (p *Broker) Check(m *message.Message, all bool) error {
 	if err := m.CheckTarget(all); err != nil {
 		return err
@@ -40,6 +46,10 @@ func (p *Broker) Check(m *message.Message, all bool) error {
 	}
 	if len(m.Groups) > GroupsMax {
 		return message.BadField("the message has %d groups, the limit is %d; send to fewer at a time", len(m.Groups), GroupsMax)
+	}
+	if stores(m) && !p.HasStore() {
+		p.count(&Counts{Totals: pushdapi.Totals{Unstored: uint64(m.Weight())}})
+		return ErrNoStore
 	}
 	if m.AckTimeout > 0 {
 		return p.checkAckTimeout(m)

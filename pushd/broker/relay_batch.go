@@ -39,7 +39,7 @@ func (b *relayBatch) add(body []byte, from routing.Source) message.Outcome {
 	if s.User.Given() {
 		user = &s.User
 	}
-	if b.p.stores(s) { // the entry node has not found the store yet
+	if stores(s) && (user != nil || s.Group.Given()) && b.p.HasStore() { // an entry node of release 0.8.0 has not found the store
 		b.store(s, user)
 		return message.Routed
 	}

@@ -36,13 +36,10 @@ type Inbox interface {
 const storeSlack = 500 * time.Millisecond
 
 // stores reports whether a message goes to the store, from where its receivers get it.
-func (p *Broker) stores(s *message.Message) bool {
-	return wantsStore(s) && p.HasStore()
-}
+func stores(s *message.Message) bool { return s.Class == push.ClassStored }
 
-func wantsStore(s *message.Message) bool {
-	return s.Class == push.ClassStored && (s.User.Given() || len(s.Users) > 0 || s.Group.Given() || len(s.Groups) > 0)
-}
+// storeWait returns the time within which the store reports the outcome of a write.
+func (p *Broker) storeWait() time.Duration { return p.Inbox.Patience() + storeSlack }
 
 // store writes a message for a user, or for its group if user is nil. Like post, it waits while too many writes
 // are pending.
@@ -68,7 +65,7 @@ func (b *batch) store(s *message.Message, user *message.Text) {
 	if s.AckTimeout > 0 {
 		w.RemindAt = time.Now().Add(s.AckTimeout).UnixMilli()
 	}
-	b.receipt.Expect(1)
+	b.receipt.ExpectWrite()
 	var until time.Time
 	for pause := time.Duration(0); !b.p.Inbox.Write(&w); {
 		if until.IsZero() {
@@ -78,7 +75,7 @@ func (b *batch) store(s *message.Message, user *message.Text) {
 		if !time.Now().Before(until) || b.p.draining.Load() || b.p.holdOverdue() || !b.p.HasStore() {
 			b.record(s, user, history.Dropped, push.DropStore)
 			b.tally.Dropped[push.DropStore]++
-			b.receipt.Settle(push.DropStore, 1)
+			b.p.Receipts.SettleWrite(w.Ticket, push.DropStore, 0)
 			return
 		}
 		pause = backoff.Next(pause, pauseMin, pauseMax)
@@ -129,8 +126,7 @@ func (p *Broker) Stored(ticket uint32, o store.WriteResult) {
 		c.Dropped[became] = 1
 		p.count(&c)
 	}
-	p.Receipts.Place(ticket, o.Seq)
-	p.Receipts.Settle(ticket, became, 1)
+	p.Receipts.SettleWrite(ticket, became, o.Seq)
 }
 
 // arrival is the state of Arrived.

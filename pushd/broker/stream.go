@@ -109,7 +109,7 @@ func (s *Stream) Begin() bool {
 // caller must then End the batch, and call BeginWith.
 func (s *Stream) NeedsOwnTurn(m *message.Message) bool {
 	const manyReceivers = 128
-	return m.Weight() >= manyReceivers || m.Weight() > 1 && s.in.p.stores(m)
+	return m.Weight() >= manyReceivers || m.Weight() > 1 && stores(m)
 }
 
 // BeginWith is Begin for a batch whose first message is known.
@@ -168,6 +168,20 @@ func (s *Stream) End() (added uint64) {
 // Await waits between two batches until all messages have an outcome, or until ctx is done.
 func (s *Stream) Await(ctx context.Context) {
 	defer s.noteBusy(s.in.p.Clock())
+	_ = s.Receipt.Wait(ctx) // the receipt shows what is still pending
+}
+
+// Finish waits for the last outcomes. It waits longer than wait if the store has not confirmed a message yet.
+func (s *Stream) Finish(wait time.Duration) {
+	counts := s.Receipt.Counts()
+	if counts.Pending == 0 {
+		return
+	}
+	if counts.Writing > 0 {
+		wait = max(wait, s.in.p.storeWait())
+	}
+	ctx, cancel := context.WithTimeout(context.Background(), wait)
+	defer cancel()
 	_ = s.Receipt.Wait(ctx) // the receipt shows what is still pending
 }
 

@@ -60,7 +60,7 @@ func TestRequestsThatOutlastALongStallAreNotPublished(t *testing.T) {
 	for _, addr := range listeners {
 		later[accepted(dial(addr, send(0)))] = send(0)
 		later[accepted(dial(addr, send(0)))] = send(500_000)
-		later[accepted(dial(addr, "POST /v1/publish"+head+"Transfer-Encoding: chunked\r\n\r\n"+line))] = strings.Repeat(line, 20_000)
+		later[accepted(dial(addr, "POST /v1/publish?live=1"+head+"Transfer-Encoding: chunked\r\n\r\n"+line))] = strings.Repeat(line, 20_000)
 		trickling = append(trickling, accepted(dial(addr, send(0))))
 	}
 	eventually(t, "the first messages are published", func() bool { return stats(t, n).Totals.Published == published })

@@ -112,6 +112,8 @@ func (m *Message) CheckTarget(all bool) error {
 		return &Error{Code: "no_target", Message: "the message has no target; specify user, users, group or groups (for all users: POST /v1/broadcast)"}
 	case n == 0 && m.blank != "": // a variable that was not set must not mean everybody
 		return BadField("%s is null or empty: name a group, or leave the field out to send to everybody", m.blank)
+	case n == 0 && m.Class == push.ClassStored:
+		return &Error{Code: "bad_target", Message: "a message to everybody cannot be stored; send it to users or to a group that they follow, or use another class"}
 	case m.Retain && !m.Group.Given() && len(m.Groups) == 0:
 		return BadField("retain needs a group; specify group or groups")
 	case m.Retain && m.Class == push.ClassStored:

@@ -98,7 +98,7 @@ func TestAPIHoldsTokensToTheirRights(t *testing.T) {
 	f("shop", "POST", "/v1/send", `{"users":["shop:7","ann"],"data":1}`, 403, "scope")
 	f("shop", "POST", "/v1/send", to("group", "shop:7"), 403, "scope")
 	f("shop", "POST", "/v1/broadcast", `{"data":1}`, 403, "scope")
-	f("shop", "POST", "/v1/publish", to("user", "ann"), 200, "scope")
+	f("shop", "POST", "/v1/publish", to("user", "ann"), 400, "scope")
 	f("shop", "DELETE", "/v1/users/shop:7/sessions", "", 200, "")
 	f("shop", "DELETE", "/v1/users/ann/sessions", "", 403, "scope")
 	f("shop", "GET", "/v1/users/shop:7", "", 403, "scope")
@@ -143,7 +143,7 @@ func TestRevokedTokenEndsStreams(t *testing.T) {
 	body, more := io.Pipe()
 	defer more.Close()
 	go io.WriteString(more, `{"user":"ann","data":1}`+"\n") // ends when it is read
-	publish, trace := open("POST", "/v1/publish", body), open("GET", "/v1/trace?user=ann", nil)
+	publish, trace := open("POST", "/v1/publish?live=1", body), open("GET", "/v1/trace?user=ann", nil)
 	if line, err := bufio.NewReader(publish.Body).ReadString('\n'); err != nil || !strings.Contains(line, `"lines":1`) {
 		t.Fatalf("%s, %v", line, err)
 	}

@@ -70,7 +70,7 @@ def stream(s, i):
 
 def open_stream(port):
     s = dial(port)
-    s.sendall(b"POST /v1/publish HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n")
+    s.sendall(b"POST /v1/publish?live=1 HTTP/1.1\r\nHost: x\r\nTransfer-Encoding: chunked\r\n\r\n")
     threading.Thread(target=drain, args=(s,), daemon=True).start()
     return s
 

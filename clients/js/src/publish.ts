@@ -42,7 +42,7 @@ export interface Result {
   dropped?: Record<string, number>;
   /** Not known in time. A stored message is sent again instead. */
   pending?: number;
-  /** Set by `send` if a message of the class `stored` was not written to disk, usually because the fleet has no store. */
+  /** Set in the `result` of an error: a message of the class `stored` is not known to be on disk for all its recipients. */
   notStored?: boolean;
 }
 
@@ -56,7 +56,8 @@ export interface Publisher {
   /**
    * Sends a message after all earlier ones. Rejects with the node's `code` if the node refuses the message,
    * `unreachable` if no node accepted the message within 45 s, `busy` if 10,000 are unanswered, `bad_json` if it is not JSON,
-   * and `mismatch` if a proxy has changed the request.
+   * and `mismatch` if a proxy has changed the request. A message of the class `stored` resolves only if it is stored for all
+   * its recipients. Otherwise the error's `result` has the counts so far, and sending it again with the same `id` completes it.
    */
   readonly send: (message: Message) => Promise<Result>;
   /** Resolves when at most so many messages are unanswered: before the end, or before the next of very many. */
@@ -217,8 +218,8 @@ class Sender {
       : message.store && result.pending ? "the store has not confirmed the message"
       : isolated && mayLeave ? "the node does not reach the rest of the fleet"
       : undefined;
-    if (retry) message.earlier = result;
-    else this.#settle(message, code ? failure(code, String(error)) : markNotStored(result, message));
+    if (!code) message.earlier = result;
+    if (!retry) this.#settle(message, code ? failure(code, String(error)) : checkStored(result, message));
     return retry;
   }
 
@@ -242,8 +243,8 @@ class Sender {
 
   #settle(message: Waiting, result: Result | Error): void {
     if (!this.#waiting.delete(message)) return;
-    if (result instanceof Error) message.reject(result);
-    else message.resolve(result);
+    if (!(result instanceof Error)) message.resolve(result);
+    else message.reject(message.store ? Object.assign(result, { result: { delivered: 0, ...message.earlier, notStored: true } }) : result);
     for (const flushing of this.#flushing) {
       if (this.#waiting.size <= flushing.atMost && this.#flushing.delete(flushing)) flushing.resolve();
     }
@@ -293,7 +294,9 @@ function withEarlier({ delivered = 0, dropped = {}, ...rest }: Partial<Result>, 
   return Object.keys(left).length ? { ...result, dropped: left } : result;
 }
 
-/** A duplicate says nothing about the first message with its id. */
-function markNotStored(result: Result, message: Waiting): Result {
-  return message.store && !result.stored && !result.dropped?.["duplicate"] ? { ...result, notStored: true } : result;
+/** A node of release 0.8.0 without a store sends the message unstored. A duplicate says nothing about the first message with its id. */
+function checkStored(result: Result, message: Waiting): Result | Error {
+  return message.store && !result.stored && !result.dropped?.["duplicate"]
+    ? failure("no_inbox", "the message was not stored, because the fleet has no message store: start a node with --inbox 1")
+    : result;
 }

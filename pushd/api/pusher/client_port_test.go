@@ -160,7 +160,7 @@ func TestClientPortLimitsAddressesAndRequests(t *testing.T) {
 
 func openStream(t *testing.T, r *rig) *httpConn {
 	c := dialHTTP(t, r.Client(), 0)
-	c.exchange("POST /v1/publish HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer shop\r\nExpect: 100-continue\r\nTransfer-Encoding: chunked\r\n\r\n", "100 ")
+	c.exchange("POST /v1/publish?live=1 HTTP/1.1\r\nHost: a\r\nAuthorization: Bearer shop\r\nExpect: 100-continue\r\nTransfer-Encoding: chunked\r\n\r\n", "100 ")
 	return c
 }
 

@@ -62,6 +62,7 @@ type Receipt struct {
 
 	mu      sync.Mutex
 	pending uint64
+	writing uint64 // see Counts.Writing
 	counts  [outcomes]uint64
 	seq     uint64
 	then    func()        // see Then
@@ -72,6 +73,7 @@ type Receipt struct {
 // Counts is a receipt at one moment.
 type Counts struct {
 	Pending   uint64 // items that no loop has settled; once 0 the others are final
+	Writing   uint64 // of those, the writes to the store
 	Delivered uint64
 	Absent    uint64 // Kept ones included
 	Kept      uint64
@@ -79,6 +81,9 @@ type Counts struct {
 	Seq       uint64                       // position in the inbox of the message stored last
 	Dropped   [push.DropReasonCount]uint64 // by reason; [push.DropNone] stays 0
 }
+
+// NotStored returns the number of stored messages that the store has refused, or has not confirmed yet.
+func (c *Counts) NotStored() uint64 { return c.Dropped[push.DropStore] + c.Writing }
 
 // NewTable returns a table for at most so many open receipts.
 func NewTable(open int) *Table { return &Table{max: open, open: map[uint32]*Receipt{}} }
@@ -117,13 +122,18 @@ func (t *Table) Opened() int {
 // push.DropNone. An id of 0 or of a closed receipt is ignored.
 func (t *Table) Settle(id uint32, reason push.DropReason, n uint32) { t.at(id).add(reason, n, n) }
 
-// Place notes the position in the inbox of a message that is to be settled as Stored.
-func (t *Table) Place(id uint32, seq uint64) {
-	if r := t.at(id); r != nil {
-		r.mu.Lock()
-		defer r.mu.Unlock()
-		r.seq = max(r.seq, seq)
+// SettleWrite is Settle for an item of ExpectWrite. seq is the message's position in the store, or 0.
+func (t *Table) SettleWrite(id uint32, reason push.DropReason, seq uint64) {
+	r := t.at(id)
+	if r == nil {
+		return
 	}
+	r.mu.Lock()
+	r.seq = max(r.seq, seq)
+	r.writing -= min(r.writing, 1)
+	r.counts[reason]++
+	r.mu.Unlock()
+	r.add(reason, 0, 1)
 }
 
 // Count is Settle without the items ceasing to be pending: for the connections
@@ -224,6 +234,16 @@ func (r *Receipt) Expect(n uint32) {
 	}
 }
 
+// ExpectWrite adds a write to the store, which SettleWrite ends.
+func (r *Receipt) ExpectWrite() {
+	if r != nil {
+		r.mu.Lock()
+		r.pending++
+		r.writing++
+		r.mu.Unlock()
+	}
+}
+
 // Settle is Table.Settle for the publisher's own share: what it could not hand
 // to a loop.
 func (r *Receipt) Settle(reason push.DropReason, n uint32) { r.add(reason, n, n) }
@@ -245,7 +265,7 @@ func (r *Receipt) Counts() (c Counts) {
 	copy(c.Dropped[:], r.counts[:])
 	c.Delivered, c.Dropped[push.DropNone] = c.Dropped[push.DropNone], 0
 	c.Pending, c.Kept, c.Absent = r.pending, r.counts[Kept], r.counts[Absent]+r.counts[Kept]
-	c.Stored, c.Seq = r.counts[Stored], r.seq
+	c.Stored, c.Seq, c.Writing = r.counts[Stored], r.seq, r.writing
 	return c
 }
 
