@@ -61,6 +61,8 @@ type checkpoints struct {
 
 // summaries describes the open streams. It is empty while the server's counts may differ from its files.
 func (n *natsServer) summaries() map[string]streamSummary {
+	n.commits.Lock() // a power failure must not take a record that the checkpoint counts
+	defer n.commits.Unlock()
 	report, err := n.report(&server.JSzOptions{Accounts: true, Streams: true, Config: true})
 	if err != nil || !n.writes() {
 		return nil
@@ -137,7 +139,9 @@ func (f files) purgeFile(stream string) string {
 func (in *Integrity) writeCheckpoint(dir string, summaries map[string]streamSummary) error {
 	all := map[string]checkpoint{}
 	for stream, summary := range summaries {
+		in.server.commits.Lock()
 		blocks, err := in.store.Format.BlockSizes(dir, stream)
+		in.server.commits.Unlock()
 		if err != nil {
 			return err
 		}

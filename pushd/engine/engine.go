@@ -61,6 +61,8 @@ type Store struct {
 	Opening func()
 	// Blanks are subjects whose messages mean nothing, each with more than its stream takes in a second.
 	Blanks map[string]int
+	// SharedSyncs has the prefixes of all subjects of the streams whose concurrent writes share a sync; see commit.go.
+	SharedSyncs map[string][]string
 	// Portable returns the limit per subject and the metadata with which every release can open a stream; see
 	// MakePortable. It may be nil.
 	Portable func(jetstream.StreamConfig) jetstream.StreamConfig

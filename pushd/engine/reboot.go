@@ -18,7 +18,8 @@ import (
 
 // rebooted uses up numbers of streams that are kept alone, if the machine has started since they were
 // open. With its power it may have lost their last messages, and would give new ones the same
-// numbers: who has had the old ones would skip those.
+// numbers: a client that had the old ones would skip those. That applies to every sync interval, because a client can
+// get a message while its confirmation waits for a shared sync.
 func (in *Integrity) rebooted() error {
 	s := in.store
 	dir, file := filepath.Join(s.Dir, dirAlone), filepath.Join(s.Dir, "boot_id")
@@ -27,7 +28,7 @@ func (in *Integrity) rebooted() error {
 	if bytes.Equal(was, now) {
 		return nil
 	}
-	if len(was) > 0 && s.Sync > 0 && exists(dir) {
+	if len(was) > 0 && exists(dir) {
 		if err := errors.Join(in.skip(dir), syncAll(dir)); err != nil {
 			return err
 		}

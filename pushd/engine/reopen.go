@@ -59,7 +59,9 @@ func (r *Replica) reopen(whileClosed func()) error {
 	r.server.reloads.Lock()
 	r.server.reopening = true
 	r.server.reloads.Unlock()
+	r.server.commits.Lock()
 	err := r.server.ShutdownJetStream()
+	r.server.commits.Unlock()
 	if err == nil {
 		whileClosed()
 		r.index(r.streamsRoot(), false)

@@ -46,6 +46,13 @@ func (r *Replica) start(tasks *sync.WaitGroup, dir string) {
 		if err := r.answerDeletions(); err != nil {
 			r.log.Warn("cannot delete stored messages together, so each deletion syncs the disk", "err", err)
 		}
+		for stream, prefixes := range r.store.SharedSyncs {
+			if c, err := r.newCommitter(stream, prefixes); err != nil {
+				r.log.Warn("writes to the store cannot share their syncs, so the store is slower", "stream", stream, "err", err)
+			} else {
+				tasks.Go(c.run)
+			}
+		}
 	}
 	if r.store.Brings() {
 		r.transport.bringing.Store(true)

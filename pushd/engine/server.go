@@ -29,6 +29,8 @@ type natsServer struct {
 	login      *systemLogin // nil without other replicas
 	isolation  isolation
 	writeError atomic.Bool // the server has logged a write error since its streams were opened
+	// commits is held for reading while a stream may have records that await their sync.
+	commits sync.RWMutex
 
 	reloads   sync.Mutex
 	running   *server.Options // under reloads

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/settings"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
@@ -109,7 +108,7 @@ func TestFourthStoreRunsWithoutReplica(t *testing.T) {
 func TestUnsafeSyncIsAProblem(t *testing.T) {
 	t.Parallel()
 	n := fleetMember(t, testkeeper.Start(t, 1, nil), "a", 3, func(c *testnode.Config) {
-		c.Fleet.Sync, c.Sources = time.Second, settings.Sources{"inbox_sync": "flag"}
+		c.Fleet.Sync = time.Second
 	})
 	wantProblem(t, n, pushdapi.ProblemSyncUnsafe, "--inbox-sync 1s", true)
 }

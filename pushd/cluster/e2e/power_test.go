@@ -17,12 +17,12 @@ import (
 )
 
 // TestPowerCut has file systems forget all that is not on their devices, while nodes store messages on
-// them. None that was answered may be missing with --inbox-sync 0s, the default of three.
+// them. None that was answered may be missing with --inbox-sync 0s, the default.
 func TestPowerCut(t *testing.T) {
 	for _, c := range []struct {
 		cut, of int
 		sync    string
-	}{{1, 1, "0s"}, {1, 1, "1s"}, {1, 3, "default"}, {1, 3, "1s"}, {3, 3, "default"}, {3, 3, "1s"}} {
+	}{{1, 1, "default"}, {1, 1, "1s"}, {1, 3, "default"}, {1, 3, "1s"}, {3, 3, "default"}, {3, 3, "1s"}} {
 		t.Run(fmt.Sprint(c.cut, " of ", c.of, " with ", c.sync), func(t *testing.T) {
 			if c.of > 1 && c.sync == "1s" && os.Getenv("E2E_NEMESIS") == "" {
 				t.Skip("only with E2E_NEMESIS: the copies may never agree again, as docs/reference/store.md says")

@@ -137,7 +137,6 @@ func Default(getenv func(string) string) Config {
 		InboxNodes:   []string{},
 		NodeName:     settings.HostName("pushd"),
 		Keeper:       Keeper{Addresses: []string{}, Labels: []string{}, Require: []string{}, API: "127.0.0.1:7410", Raft: "127.0.0.1:7411"},
-		Fleet:        Fleet{Sync: time.Second},
 		Auth:         AuthNone,
 		JWT:          JWT{Audiences: []string{}, Claims: []string{}, Leeway: 10 * time.Second},
 		LogLevel:     "info",

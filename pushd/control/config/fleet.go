@@ -40,15 +40,6 @@ type Fleet struct {
 	NATSCredentials, NATSCA, NATSCert, NATSKey string
 }
 
-// InboxSync is Fleet.Sync, or 0 for three unless it is given: copies that lose different ends
-// with their power may never agree again.
-func (c *Config) InboxSync() time.Duration {
-	if _, given := c.Sources["inbox_sync"]; !given && c.Fleet.Inbox > 1 {
-		return 0
-	}
-	return c.Fleet.Sync
-}
-
 // StandsAlone tells whether the node has nothing to do with others. One without keepers knows of no other, and
 // a shadow is to let nothing out.
 func (c *Config) StandsAlone() bool {
@@ -87,8 +78,8 @@ func fleetKeys() []key {
 			Value: settings.Int(func(c *Config) *int { return &c.Fleet.Inbox })},
 		{Name: "shard", Flag: "shard", Group: groupFleet, Arg: "NAME", Help: `shard of the message store that this node's replica belongs to (see "pushctl shards add"). Requires --inbox; defaults to the main shard`,
 			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Shard })},
-		{Name: "inbox_sync", Flag: "inbox-sync", Group: groupFleet, Arg: "DURATION", Help: `how often stored messages are synced to disk. This limits how much data a power failure can destroy. With 0s, each message is synced before it is confirmed. The default is 0s with "--inbox 3"`,
-			Value: settings.Duration(func(c *Config) *time.Duration { return &c.Fleet.Sync }).Shown(func(c *Config) string { return c.InboxSync().String() })},
+		{Name: "inbox_sync", Flag: "inbox-sync", Group: groupFleet, Arg: "DURATION", Help: `how often stored messages are synced to disk. With 0s, each message is synced before it is confirmed, and concurrent messages share a sync. With a longer time, a power failure can destroy the confirmed messages of that time`,
+			Value: settings.Duration(func(c *Config) *time.Duration { return &c.Fleet.Sync })},
 	}
 }
 

@@ -68,7 +68,8 @@ func newMember(c Config) *Member {
 	s.life = lifeCycle{delays: map[storelife.Action]delay{}, result: make(chan error, 1), accepted: map[string]bool{}}
 	s.dir = &directory{node: c.Node, log: c.Log, readFile: os.ReadFile, writeFile: writeOrRemove,
 		store: engine.Store{Format: natsformat.Format{}, Node: c.Node.NodeName,
-			Dir: filepath.Join(c.Node.StateDir, "inbox"), Sync: c.Node.InboxSync(), Blanks: streams.Blanks(), Portable: provision.WithServerLimit, Resumed: c.Successor, Brought: s.wake}}
+			Dir: filepath.Join(c.Node.StateDir, "inbox"), Sync: c.Node.Fleet.Sync, SharedSyncs: streams.SharedSyncs(), Blanks: streams.Blanks(),
+			Portable: provision.WithServerLimit, Resumed: c.Successor, Brought: s.wake}}
 	if !c.Successor {
 		s.dir.started = time.Now()
 	}

@@ -1,5 +1,5 @@
 // Package filestore limits the memory that the NATS server spends on the blocks of a large stream, and the syncs that it
-// spends on deletions.
+// spends on writes and deletions.
 //
 // The server keeps the index of each block that it has read for two minutes. It reads every block after a crash, and
 // while the read copy is built, so a full store would need 750 MB. Its file store has a setting for that time, but the

@@ -86,6 +86,12 @@ func Blanks() map[string]int {
 	return map[string]int{GroupPrefix + Blank: 250_000, FollowsPrefix + Blank: 25_000}
 }
 
+// SharedSyncs returns engine.Store.SharedSyncs. It omits follows and jobs: a power failure during a shared sync could
+// take a new record together with the confirmed one that it replaces. For an acknowledgement, that only repeats messages.
+func SharedSyncs() map[string][]string {
+	return map[string][]string{Messages: {UserPrefix, GroupPrefix, PausedPrefix}, Acks: {AckPrefix}}
+}
+
 // MessageSubject returns the subject of the messages to a user or group.
 func MessageSubject(group bool, to []byte) string {
 	kind := UserPrefix

@@ -67,8 +67,8 @@ func (r *Manager) storeProblems() (all []pushdapi.Problem) {
 	if need := r.c.MessageBytes.Get() + payloadOverhead; maxPayload > 0 && maxPayload < need {
 		add(pushdapi.ProblemNATSPayload, "large stored messages are refused: raise max_payload of the NATS server from %d to %d, or lower message.bytes_max", maxPayload, need)
 	}
-	if f := &r.c.Node.Fleet; f.Inbox > 1 && f.NATS == "" && f.Shard == r.c.Shard && r.c.Node.InboxSync() > 0 {
-		add(pushdapi.ProblemSyncUnsafe, "with --inbox-sync %s, a power failure of one host can lose confirmed messages and leave its replica inconsistent: remove that setting, and restart the node", r.c.Node.InboxSync())
+	if f := &r.c.Node.Fleet; f.Inbox > 1 && f.NATS == "" && f.Shard == r.c.Shard && f.Sync > 0 {
+		add(pushdapi.ProblemSyncUnsafe, "with --inbox-sync %s, a power failure of one host can lose confirmed messages and leave its replica inconsistent: remove that setting, and restart the node", f.Sync)
 	}
 	if b != nil && b.Ready() && r.hasReplica() && r.c.Node.Fleet.NATS == "" {
 		if text := memoryShortage(b.Sizes(), r.c.Node.MemoryLimit); text != "" {
