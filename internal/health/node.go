@@ -75,6 +75,11 @@ func streamBehind(s, _ *pushdapi.Stats) string {
 		units.Percent(s.StreamBusyPercent))
 }
 
+func dedupShort(s, _ *pushdapi.Stats) string {
+	return when(s.DedupShortSeconds > 0, "the node remembers some message IDs for only %s, so a later retry is delivered twice; raise dedup.entries_max and restart the node, or add nodes",
+		units.Seconds(s.DedupShortSeconds))
+}
+
 func stalled(s, _ *pushdapi.Stats) string {
 	p := &s.Process
 	return when(p.StandstillPercent >= 100*StallShareMax || p.StandstillMax >= stallMax.Seconds(),

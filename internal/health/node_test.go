@@ -77,6 +77,7 @@ func TestNodeRules(t *testing.T) {
 		s.MemoryLimit, s.Memory.RSSBytes = pushdapi.MemoryLimit{UsedBytes: 95, MaxBytes: 100}, 80
 	})
 	f("stream_behind", "95 %", func(s *stats) { s.StreamBusyPercent = 95 })
+	f("dedup_short", "message IDs for only", func(s *stats) { s.DedupShortSeconds = 12 })
 	f("", "", func(s *stats) { s.StreamBusyPercent = 70 })
 	f("listener_failing", "to gw-1: timeout", func(s *stats) {
 		s.Checks = []pushdapi.ListenerCheck{{By: "gw-1", Verified: noon(), Failures: 3, Error: "timeout"}}

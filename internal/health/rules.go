@@ -147,6 +147,7 @@ func Rules() []Rule {
 		rule("logins_unconfirmed", Check, warning, "logins wait", "pushctl check", "NodeWarning").onNode(long, loginsUnconfirmed),
 		rule("flooding", Partitions, warning, "floods messages", "pushctl nodes", "NodeWarning").onNode(floodingMax, flooding),
 		rule("stream_behind", Delivery, warning, "stream is behind", "pushctl top tokens", "NodeWarning").onNode(0, streamBehind),
+		rule("dedup_short", Delivery, warning, "IDs are forgotten", "pushctl knob explain dedup.entries_max", "NodeWarning").onNode(0, dedupShort),
 		rule("backend_failing", BackEnds, warning, "back end fails", "pushctl stats", "BackEndFails").onNode(short, backEndFailing),
 		rule("backend_slow", BackEnds, warning, "back end slow", "pushctl stats", "NodeWarning").onNode(0, backEndSlow),
 		rule("token_expiring", BackEnds, warning, "token expires", "pushctl keeper tokens", "NodeWarning").onNode(0, tokensExpiring),

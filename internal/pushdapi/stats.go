@@ -84,6 +84,10 @@ type Stats struct {
 	// read, because the node is publishing its earlier lines.
 	StreamBusyPercent float64 `json:"stream_busy_percent,omitempty"`
 
+	// DedupShortSeconds is the age at which a message ID was forgotten, if the table of IDs has overflowed during the
+	// last dedup.window.
+	DedupShortSeconds float64 `json:"dedup_short_seconds,omitempty" added:"9"`
+
 	// PastConnections repeats the connections in Series, with a count for every 10 s of the last minutes. The
 	// newest count is last. The key is an application, or "" for the node.
 	PastConnections map[string][]int64 `json:"past_connections,omitempty"`

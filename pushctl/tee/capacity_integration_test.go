@@ -53,7 +53,7 @@ func TestCapacityOfALiveNode(t *testing.T) {
 	if err != nil || code != app.ExitFine || r.Holds != 3 || r.Misses != 4 || r.Limit != capacity.LimitConnections {
 		t.Fatalf("exit %d, %v:\n%s%s", code, err, out, errs)
 	}
-	if notes := strings.Join(r.Notes, "\n"); len(r.Differing) != 1 || !strings.Contains(notes, "dedup.entries_max is 131072 instead of 4096") || !strings.Contains(notes, "--redact off") {
+	if notes := strings.Join(r.Notes, "\n"); len(r.Differing) != 1 || !strings.Contains(notes, " instead of 4096") || !strings.Contains(notes, "--redact off") {
 		t.Errorf("want notes on the differing knob and on redacted payloads, got:\n%s", notes)
 	}
 	if r.Check == nil || r.Check.Load != 1 || !strings.Contains(errs, "comparing with production at 1x") {

@@ -1,7 +1,9 @@
 package broker
 
 import (
+	"cmp"
 	"sync"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
@@ -23,6 +25,9 @@ type Counts struct {
 	Waiting    int64   // requests that wait for a budget now
 	Streams    int64   // open now
 	StreamBusy float64 // the highest share of time, decayed over 10 s, that an open stream spends in batches and in Await
+
+	// ShortWindow is the age at which a message ID was forgotten, if that happened early during the last dedup.window.
+	ShortWindow time.Duration
 }
 
 // refusals counts, by user, the messages that were dropped before routing and so appear in no connection
@@ -78,8 +83,13 @@ func byReason(counts *[push.DropReasonCount]uint64) (by map[string]uint64) {
 
 // Snapshot returns the totals.
 func (p *Broker) Snapshot() Counts {
+	short := p.dedup.shortWindow(reactor.MS(p.Clock()), uint32(p.Knobs.DedupWindow.Get()/time.Millisecond))
+	if p.Fleet != nil {
+		short = cmp.Or(short, p.Fleet.ShortWindow())
+	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.total.ShortWindow = short
 	p.total.Streams, p.total.StreamBusy = int64(len(p.streams)), 0
 	p.total.Waiting = p.waitingRequests()
 	for s := range p.streams {

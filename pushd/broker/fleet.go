@@ -30,6 +30,8 @@ type Fleet interface {
 	Idle() bool
 	// CutOff reports whether most nodes are silent, so that a publisher is probably better served by another node.
 	CutOff() bool
+	// ShortWindow is Counts.ShortWindow for the IDs that this node keeps as an owner.
+	ShortWindow() time.Duration
 	// Announce is described at conn.Others.
 	Announce(users, groups []string, done func(confirmed bool)) (waits bool)
 	// Attend reports joins and leaves to the groups' owners; false if this node has never had a peer.

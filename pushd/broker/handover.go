@@ -176,17 +176,15 @@ func (p *Broker) HandOver(link *handover.Link) error {
 		list = list[:0]
 		return link.Put(handover.KindSeen, e)
 	}
-	for i := range p.dedup.buckets {
-		for k, s := range p.dedup.buckets[i] {
-			if s.hash == 0 || now-s.at >= window {
-				continue
-			}
-			// Release 0.3.0 reads only the lower half of the third number.
-			list = append(list, uint64(i*bucketSize+k+1), s.hash, uint64(s.kind)<<32|uint64(s.at))
-			if len(list) >= seenPerRecord {
-				if err := flush(); err != nil {
-					return err
-				}
+	for place, s := range p.dedup.all {
+		if now-s.at >= window {
+			continue
+		}
+		// Release 0.3.0 reads only the lower half of the third number.
+		list = append(list, uint64(place), s.hash, uint64(s.kind)<<32|uint64(s.at))
+		if len(list) >= seenPerRecord {
+			if err := flush(); err != nil {
+				return err
 			}
 		}
 	}
@@ -205,23 +203,10 @@ func (p *Broker) TakeOver(k handover.Kind, record []byte) error {
 	}
 	copy(p.secret[:], saved.secret)
 	for ids := saved.ids; len(ids) >= 3; ids = ids[3:] {
-		p.dedup.restore(uint32(ids[0]), ids[1], targetKind(ids[2]>>32), uint32(ids[2]))
+		p.dedup.restore(uint32(ids[0]), dedupEntry{ids[1], uint32(ids[2]), targetKind(ids[2] >> 32)})
 	}
 	if saved.fromClient != nil {
 		p.clients.add(clientMessage{bytes.Clone(saved.fromClient), saved.sender, p.Clock()}) // they fitted before
 	}
 	return nil
-}
-
-// restore puts a hash into its old slot, because a queued message refers to that slot.
-func (d *dedup) restore(place uint32, hash uint64, kind targetKind, at uint32) {
-	b, mu := d.bucket(hash)
-	if uint64(place-1)/bucketSize != hash&d.mask { // the table has another size
-		d.remember(hash, kind, at, ^uint32(0))
-		return
-	}
-	mu.Lock()
-	defer mu.Unlock()
-	e := &b[(place-1)%bucketSize]
-	e.hash, e.at, e.kind = hash, at, kind
 }

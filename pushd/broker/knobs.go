@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"math/bits"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
@@ -49,9 +50,14 @@ func NewKnobs(r *knob.Registry) Knobs {
 			Help: `How long a message ID is remembered per user or group. A message that repeats a remembered ID is dropped with the reason "duplicate". A value of 0 turns deduplication off.`},
 			time.Minute, 0, time.Hour),
 		DedupEntries: r.Int(knob.Spec{Name: "dedup.entries_max", Unit: "ids", Risk: knob.Low, Acts: knob.Restart,
-			Help: "Maximum number of message IDs that are remembered for deduplication. Each ID takes 16 bytes. Beyond this limit, the oldest IDs are forgotten early."},
+			Help: "Maximum number of message IDs that are remembered for deduplication. The default follows the memory, with about one ID for each 4 KiB. The memory is allocated as needed: 16 bytes for each ID, and about 80 more in a fleet. Near this limit, the oldest IDs are forgotten early, and the node reports the problem dedup_short."},
 			1<<17, 1<<10, 1<<26),
 	}
+}
+
+// FollowMemory raises the default number of IDs to fit the memory, in bytes.
+func (k Knobs) FollowMemory(memory int64) {
+	k.DedupEntries.RaiseDefault(1 << bits.Len64(uint64(min(memory, 64<<30)/(6<<10)))) // the table's size is a power of two
 }
 
 // WaitMax limits every wait for outcomes.

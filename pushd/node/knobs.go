@@ -82,6 +82,7 @@ func startKnobs(cfg *config.Config, connsMax int64) (knobs, error) {
 // followMemory raises the defaults that a node with many users would reach before its memory, in bytes, is used up.
 func (k knobs) followMemory(memory int64) {
 	k.router.FollowMemory(memory)
+	k.publish.FollowMemory(memory)
 	k.messages.RaiseDefault(memory / 8 &^ (128<<20 - 1))
 }
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/push"
@@ -249,6 +250,9 @@ func (*Fleet) Idle() bool { return true }
 
 // CutOff implements broker.Fleet.
 func (*Fleet) CutOff() bool { return false }
+
+// ShortWindow implements broker.Fleet.
+func (*Fleet) ShortWindow() time.Duration { return 0 }
 
 func (*Fleet) Attend([]router.Arrival) bool { return true }
 

@@ -241,6 +241,12 @@ func (f *Fleet) Any() bool { return f.linked.Load() || f.apart.Load() || f.busy.
 // Idle is described at publish.Fleet.
 func (f *Fleet) Idle() bool { return !f.busy.Load() }
 
+// ShortWindow is described at broker.Fleet.
+func (f *Fleet) ShortWindow() (age time.Duration) {
+	f.locked(func() { age = f.core.ShortWindow() })
+	return age
+}
+
 // Publish is described at publish.Fleet.
 func (f *Fleet) Publish(from routing.Publisher, messages []routing.Message) (taken int) {
 	if !f.gateway.Full() {

@@ -41,6 +41,9 @@ func (n *Node) Await(names []partition.Name, done func(confirmed bool)) (waits b
 // Share says that users of some common partitions may share a connection to this node with another user.
 func (n *Node) Share(ids []partition.ID) { n.sharing.share(ids) }
 
+// ShortWindow returns the age at which a message ID was last forgotten early, or 0 if none was during the last window.
+func (n *Node) ShortWindow() time.Duration { return n.ids.shortWindow(n.ids.host.Now()) }
+
 // AwaitShared is like Await. It waits until all entry nodes keep the order of the messages to these partitions.
 func (n *Node) AwaitShared(done func(confirmed bool)) (waits bool) { return n.sharing.await(done) }
 

@@ -19,6 +19,9 @@ type recentIDs struct {
 	// The IDs that this node has published through other owners. They go to the next owner, in case the
 	// last one has crashed.
 	copies []recentID
+
+	// The latest ID that was forgotten early: its age, and the time until which that is reported.
+	shortAge, shortUntil time.Duration
 }
 
 type recentID struct {
@@ -41,12 +44,23 @@ func (dd *recentIDs) add(id recentID) {
 
 func (dd *recentIDs) expire(now time.Duration, limits Limits) {
 	for len(dd.queue) > 0 && (len(dd.queue) > limits.DedupIDs || now-dd.queue[0].at >= limits.DedupWindow) {
+		if age := now - dd.queue[0].at; age < limits.DedupWindow {
+			dd.shortAge, dd.shortUntil = max(age, time.Millisecond), now+limits.DedupWindow
+		}
 		delete(dd.seen, dd.queue[0].hash)
 		dd.queue = dd.queue[1:]
 	}
 	for len(dd.copies) > 0 && (len(dd.copies) > limits.DedupIDs || now-dd.copies[0].at >= limits.DedupWindow) {
 		dd.copies = dd.copies[1:]
 	}
+}
+
+// shortWindow returns the age at which an ID was last forgotten early, or 0 if none was during the last window.
+func (dd *recentIDs) shortWindow(now time.Duration) time.Duration {
+	if now >= dd.shortUntil {
+		return 0
+	}
+	return dd.shortAge
 }
 
 // dropped reports whether a connection has missed a message. The counts do not say which message.

@@ -149,6 +149,7 @@ func (l *Loops) total(s *Sample, t *stats.Totals, c *broker.Counts) {
 	s.Totals.DeadSeconds = float64(t.DeadMS) / 1e3
 	s.PublishWaiting = c.Waiting
 	s.StreamBusyPercent = 100 * c.StreamBusy
+	s.DedupShortSeconds = c.ShortWindow.Seconds()
 	s.CheckPublished, s.CheckDelivered = c.Probes, l.Shared.Meters.CheckDelivered.Load()
 	s.Unheard = c.Unheard
 	s.DroppedBy, s.ClosedBy = t.DroppedBy(), t.ClosedBy()
