@@ -2,8 +2,10 @@
 package netlist
 
 import (
+	"encoding/binary"
 	"errors"
 	"fmt"
+	"math/bits"
 	"net/netip"
 	"slices"
 	"strings"
@@ -47,6 +49,23 @@ func CheckMapped(text string) error {
 	return nil
 }
 
+// CheckNetmasks refuses an IPv4 address that is followed by a netmask or a wildcard mask, as in "10.0.0.0 255.0.0.0",
+// which would be read as two addresses. The error follows the name of the list or line in a sentence.
+func CheckNetmasks(entries []string) error {
+	for i := 1; i < len(entries); i++ {
+		address, _ := netip.ParseAddr(entries[i-1])
+		mask, _ := netip.ParseAddr(entries[i])
+		if !address.Is4() || !mask.Is4() {
+			continue
+		}
+		value := binary.BigEndian.Uint32(mask.AsSlice())
+		if bits.LeadingZeros32(^value) == bits.OnesCount32(value) || value&(value+1) == 0 {
+			return errors.New("has an address with a netmask: write the length of the prefix instead, as in 192.0.2.0/24")
+		}
+	}
+	return nil
+}
+
 // List is a sorted list of networks that do not overlap.
 type List []netip.Prefix
 
@@ -82,7 +101,7 @@ func Parse(text []byte) (List, error) {
 func isSeparator(c rune) bool { return c == ',' || c == ';' || unicode.IsSpace(c) }
 
 // CheckNew refuses what Parse would misread in a new list: a semicolon between two networks, after which Parse ignores
-// the second network, and whatever CheckMapped refuses.
+// the second network, and whatever CheckMapped and CheckNetmasks refuse.
 func CheckNew(text []byte) error {
 	for i, line := range strings.Split(string(text), "\n") {
 		line, _, _ = strings.Cut(line, "#")
@@ -91,6 +110,9 @@ func CheckNew(text []byte) error {
 			if err := CheckMapped(entry); err != nil {
 				return fmt.Errorf("the entry on line %d %w", i+1, err)
 			}
+		}
+		if err := CheckNetmasks(strings.FieldsFunc(entries, isSeparator)); err != nil {
+			return fmt.Errorf("line %d %w", i+1, err)
 		}
 		words := strings.FieldsFunc(comment, isSeparator)
 		if strings.TrimSpace(entries) == "" || len(words) == 0 {

@@ -52,3 +52,23 @@ func TestShortMappedNetworkIsRefusedOnlyInANewList(t *testing.T) {
 		}
 	}
 }
+
+func TestNetmaskIsRefusedOnlyInANewList(t *testing.T) {
+	f := func(text string, refused bool) {
+		t.Helper()
+		if err := CheckNew([]byte(text)); (err != nil) != refused {
+			t.Errorf("%q: %v", text, err)
+		}
+		if _, err := Parse([]byte(text)); err != nil {
+			t.Errorf("the stored list %q: %v", text, err)
+		}
+	}
+	f("192.0.2.0 255.255.255.0", true)
+	f("198.51.100.7\n10.0.0.0,255.0.0.0 # office", true)
+	f("128.0.0.0 192.0.0.0", true)
+	f("0.0.0.0 0.0.0.0", true)
+	f("192.0.2.0 0.0.0.255", true)
+	f("192.0.2.1 192.0.2.255", false)
+	f("192.0.2.1 224.0.0.0/4 255.255.255.255", false)
+	f("192.0.2.1\n255.255.255.255", false)
+}

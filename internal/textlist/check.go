@@ -97,12 +97,13 @@ func Check(list string) error {
 			return err
 		}
 	}
-	for _, entry := range Words(Split(list)) {
+	entries := Words(Split(list))
+	for _, entry := range entries {
 		if err := netlist.CheckMapped(entry); err != nil {
 			return fmt.Errorf("contains %q, which %w", entry, err)
 		}
 	}
-	return nil
+	return netlist.CheckNetmasks(entries)
 }
 
 // CheckAtCommas is Check for SplitAtCommas.
