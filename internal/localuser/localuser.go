@@ -2,6 +2,7 @@
 package localuser
 
 import (
+	"crypto/tls"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -21,7 +22,7 @@ func CheckPrivileged(c net.Conn) error {
 	case err != nil:
 		return fmt.Errorf("cannot identify the local user of this connection (%w)", err)
 	case uid != 0 && uid != os.Geteuid():
-		return errors.New("over TCP, this request is allowed only for root and the user that runs the node")
+		return errors.New("without a token, this request is allowed only for root and the user that runs this server")
 	}
 	return nil
 }
@@ -76,6 +77,9 @@ func UID(c net.Conn) (int, error) {
 
 // connected reports whether this end of the connection still holds its pair of addresses.
 func connected(conn net.Conn) bool {
+	if secure, ok := conn.(*tls.Conn); ok {
+		conn = secure.NetConn()
+	}
 	c, ok := conn.(syscall.Conn)
 	if !ok {
 		return false

@@ -53,7 +53,6 @@ type Member interface {
 type Config struct {
 	Member    Member
 	Advertise string // where nodes reach this member's API
-	Embedded  bool   // the keeper runs inside a node; see limitLocalUser
 	State     *state.State
 	Hub       *watch.Hub
 	Sessions  *nodes.Sessions

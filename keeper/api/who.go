@@ -82,8 +82,8 @@ const identityHeader = "X-Keeper-Identity"
 
 // identify says who asks. The socket's own user and root may do everything,
 // others that its mode lets open it may operate. By TCP a token decides; on
-// loopback everybody may do everything as long as no token exists, but not a web
-// page that has pointed its own name here. An embedded keeper adds limitLocalUser.
+// loopback, root and the keeper's user may do everything as long as no token exists, but not a web
+// page that has pointed its own name here. Other local users get only the metrics.
 func (s *Server) identify(r *http.Request, need keeperapi.Role) (identity, error) {
 	e, _ := r.Context().Value(entryKey{}).(entry)
 	claimed := clip(r.Header.Get("X-Who"), 60)
@@ -109,24 +109,12 @@ func (s *Server) identify(r *http.Request, need keeperapi.Role) (identity, error
 	if who.Token != "" {
 		who.hash = keeperapi.HashToken(t.secret)
 	}
-	if err == nil && s.cfg.Embedded && e.via == ViaLoopback && t.secret == "" {
-		return limitLocalUser(who, e.conn, need)
+	if err == nil && e.via == ViaLoopback && t.secret == "" && r.URL.Path != "/metrics" {
+		if err := localuser.CheckPrivileged(e.conn); err != nil {
+			return identity{}, refuse(keeperapi.CodeToken, "%s: use the keeper's socket, as pushctl does without --keeper, or pass a token", err)
+		}
 	}
 	return who, err
-}
-
-// limitLocalUser applies the rule of a node's private listener to a caller without a token: every local user may
-// read, but only root and the node's own user may change anything.
-func limitLocalUser(who identity, c net.Conn, need keeperapi.Role) (identity, error) {
-	err := localuser.CheckPrivileged(c)
-	if err == nil {
-		return who, nil
-	}
-	who.Role = keeperapi.RoleRead
-	if !who.Role.Allows(need) {
-		return who, refuse(keeperapi.CodeRole, "%s: use the keeper's socket, as pushctl does without --keeper, or pass a token", err)
-	}
-	return who, nil
 }
 
 func fromSocket(uid int, claimed string) identity {

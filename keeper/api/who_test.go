@@ -10,7 +10,7 @@ import (
 )
 
 // A closed socket stands for another user's socket, which only root could create.
-func TestEmbeddedKeeperChecksTheLocalUser(t *testing.T) {
+func TestKeeperChecksTheLocalUser(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -30,10 +30,10 @@ func TestEmbeddedKeeperChecksTheLocalUser(t *testing.T) {
 		t.Helper()
 		for _, route := range s.routes() {
 			route.serve = func(http.ResponseWriter, *http.Request, identity) error { return nil }
-			r := httptest.NewRequestWithContext(ConnContext(ViaLoopback)(t.Context(), server), route.method, "http://127.0.0.1/", nil)
+			r := httptest.NewRequestWithContext(ConnContext(ViaLoopback)(t.Context(), server), route.method, "http://127.0.0.1"+route.path, nil)
 			r.Header.Set("Authorization", "Bearer "+token)
-			w, want := httptest.NewRecorder(), http.StatusForbidden
-			if route.role == "" || role.Allows(route.role) {
+			w, want := httptest.NewRecorder(), http.StatusUnauthorized
+			if route.role == "" || route.path == "/metrics" || role.Allows(route.role) {
 				want = http.StatusOK
 			}
 			s.guarded(route).ServeHTTP(w, r)
@@ -42,14 +42,10 @@ func TestEmbeddedKeeperChecksTheLocalUser(t *testing.T) {
 			}
 		}
 	}
-	s.cfg.Embedded = true
-	f("the node's user", "", keeperapi.RoleAdmin)
+	f("the keeper's user", "", keeperapi.RoleAdmin)
 	client.Close()
 	server.Read(make([]byte, 1)) // until the close has arrived
-	f("an unknown user", "", keeperapi.RoleRead)
-	s.cfg.Embedded = false
-	f("an unknown user of a standalone keeper", "", keeperapi.RoleAdmin)
-	s.cfg.Embedded = true
+	f("an unknown user", "", "")
 	m.setToken(t, keeperapi.TokenSet{Name: "admin", Role: "admin"})
 	f("an unknown user with a token", "admin", keeperapi.RoleAdmin)
 }

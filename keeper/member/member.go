@@ -94,9 +94,7 @@ func Open(cfg Config) (*Member, error) {
 	}
 	cfg.Store = m.cfg.Store
 	cfg.Store.Revoked = m.revoked
-	if cfg.Inside != "" { // the Raft port carries API requests too, and trusts their identity
-		cfg.Store.CheckCaller = localuser.CheckPrivileged
-	}
+	cfg.Store.CheckCaller = localuser.CheckPrivileged // the Raft port carries API requests too, and trusts their identity
 	listeners, err := m.listen()
 	if err != nil {
 		return nil, err
@@ -132,7 +130,7 @@ func (m *Member) build() {
 	m.trust = trust.New(trust.Config{Member: m, State: m.state, Hub: m.hub, Sessions: m.nodes, Now: m.clock.Now, Log: m.log,
 		Seed: m.seedFile(), Identity: m.cfg.Identity, DropRevoked: m.store.DropRevoked})
 	m.acme = m.newACME()
-	m.api = api.New(api.Config{Member: m, ACME: m.acme, Embedded: m.cfg.Inside != "", Trust: m.trust, Advertise: m.APIAddr(), State: m.state, Hub: m.hub, Sessions: m.nodes,
+	m.api = api.New(api.Config{Member: m, ACME: m.acme, Trust: m.trust, Advertise: m.APIAddr(), State: m.state, Hub: m.hub, Sessions: m.nodes,
 		Now: m.clock.Now, Stats: m.store.Stats, Proposals: m.propose.Copy, Timeline: m.timeline, Log: m.log})
 }
 
