@@ -39,6 +39,7 @@ type plan struct {
 	were   []*pushdapi.Stats // what those that have it were before
 	users  float64           // the most that the changed nodes have had
 
+	selected     []*pushdapi.Client // all nodes that the command has found, including those that need no change
 	several      bool
 	explicit     bool                                         // a flag asks for a soak, so a single node is judged too
 	needs        func(context.Context, *pushdapi.Client) bool // whether a node lacks the change; nil for all nodes
@@ -89,7 +90,7 @@ func readPlan(o *app.Options, c *cli.Context) (u *plan, err error) {
 		return nil, app.Usagef(c.Command.Name+": there are %d nodes: give the name of one node, or add --all", len(u.nodes))
 	}
 	if u.several = len(u.nodes) > 1; u.several {
-		u.listGateways, u.gateways = o.Gateways, map[string]bool{}
+		u.selected, u.listGateways, u.gateways = slices.Clone(u.nodes), o.Gateways, map[string]bool{}
 	}
 	return u, err
 }
@@ -105,7 +106,7 @@ func (u *plan) run(ctx context.Context) error {
 	if doubt := canary.Unjudged(u.users, u.soak); u.isJudged() && doubt != "" {
 		fmt.Fprintln(u.Err, doubt)
 	}
-	return nil
+	return u.checkFinished(ctx)
 }
 
 // step changes nodes until a step has its size, and judges them after the soak.
@@ -126,13 +127,50 @@ func (u *plan) step(ctx context.Context, i int) error {
 	if !u.isJudged() || !tried || len(u.nodes) == 0 {
 		return nil
 	}
-	fmt.Fprintf(u.Err, "step %d of %d: %d of %d nodes %s; comparing metrics in %s\n", i+1, len(u.steps), len(u.were), len(u.nodes), u.gets, u.soak)
+	progress := fmt.Sprintf("%d of %d nodes %s", len(u.were), len(u.nodes), u.gets)
+	if len(u.were) == len(u.nodes) && u.checkFinished(ctx) != nil {
+		progress = "not all nodes are known to run the same release"
+	}
+	fmt.Fprintf(u.Err, "step %d of %d: %s; comparing metrics in %s\n", i+1, len(u.steps), progress, u.soak)
 	select {
 	case <-ctx.Done():
 		return ctx.Err()
 	case <-time.After(u.soak):
 	}
 	return u.judge(ctx)
+}
+
+// checkFinished returns an error unless all nodes run the same build. A node
+// without a new binary stays on its release, and so does a gateway that starts from an old image.
+func (u *plan) checkFinished(ctx context.Context) error {
+	if !u.several {
+		return nil
+	}
+	gateways := u.listGateways()
+	if gateways == nil && len(u.gateways) > 0 {
+		return app.Partial(fmt.Errorf("the keepers do not list the gateways, so some may not have been %s: see pushctl status", u.gets))
+	}
+	nodes := slices.DeleteFunc(slices.Clone(u.selected), func(n *pushdapi.Client) bool { return u.gateways[n.Name()] })
+	byBuild := map[string][]string{}
+	for _, node := range slices.AppendSeq(nodes, maps.Values(gateways)) {
+		v, err := node.Version(ctx)
+		switch {
+		case err == nil:
+			build := strings.TrimSpace(fmt.Sprintf("%s %.12s", v.Version, v.Commit))
+			byBuild[build] = append(byBuild[build], v.Node)
+		case gateways[node.Name()] == nil || !u.leaves(ctx, node):
+			return app.Partial(fmt.Errorf("cannot tell which release %s runs: %w", table.Safe(app.NodeName(ctx, node)), err))
+		}
+	}
+	if len(byBuild) < 2 {
+		return nil
+	}
+	var builds []string
+	for _, build := range slices.Sorted(maps.Keys(byBuild)) {
+		builds = append(builds, build+" on "+app.SomeNames(slices.Sorted(slices.Values(byBuild[build]))))
+	}
+	return app.Partial(fmt.Errorf("the nodes run different releases (%s): install the same release on every host and in the gateways' image, and run pushctl upgrade --all",
+		table.Safe(strings.Join(builds, "; "))))
 }
 
 // stopped says where a change of several nodes has ended.

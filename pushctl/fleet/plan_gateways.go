@@ -35,12 +35,23 @@ func (u *plan) addGateways(ctx context.Context) {
 
 // dropIfLeft takes a node that has failed out of the plan if it is a gateway that leaves the fleet.
 func (u *plan) dropIfLeft(ctx context.Context, node *pushdapi.Client) bool {
-	if !u.gateways[node.Name()] {
+	if !u.gateways[node.Name()] || !u.leaves(ctx, node) {
 		return false
 	}
+	fmt.Fprintf(u.Err, "%s: the gateway has stopped, and is left out\n", table.Safe(node.Name()))
+	i := slices.Index(u.nodes, node)
+	u.nodes = slices.Delete(u.nodes, i, i+1)
+	if i < len(u.were) {
+		u.were = slices.Delete(u.were, i, i+1)
+	}
+	return true
+}
+
+// leaves reports whether the keepers stop listing a gateway within gatewayLeavesWithin.
+func (u *plan) leaves(ctx context.Context, gateway *pushdapi.Client) bool {
 	for limit := time.After(gatewayLeavesWithin); ; {
-		if listed := u.listGateways(); listed != nil && listed[node.Name()] == nil {
-			break
+		if listed := u.listGateways(); listed != nil && listed[gateway.Name()] == nil {
+			return true
 		}
 		select {
 		case <-ctx.Done():
@@ -50,11 +61,4 @@ func (u *plan) dropIfLeft(ctx context.Context, node *pushdapi.Client) bool {
 		case <-time.After(500 * time.Millisecond):
 		}
 	}
-	fmt.Fprintf(u.Err, "%s: the gateway has stopped, and is left out\n", table.Safe(node.Name()))
-	i := slices.Index(u.nodes, node)
-	u.nodes = slices.Delete(u.nodes, i, i+1)
-	if i < len(u.were) {
-		u.were = slices.Delete(u.were, i, i+1)
-	}
-	return true
 }

@@ -22,6 +22,7 @@ type scalingFleet struct {
 	servers  map[string]*httptest.Server
 	gateways map[string]*pushdapi.Client
 	replaced []string // the nodes with a new binary
+	old      []string // the nodes on the earlier release
 	plan     *plan
 	changed  []string
 }
@@ -29,7 +30,11 @@ type scalingFleet struct {
 func (f *scalingFleet) start(name string) *pushdapi.Client {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "version") {
-			apptest.Answer(w, pushdapi.Version{Node: name, Replaced: new(slices.Contains(f.replaced, name))})
+			version := "0.9.0"
+			if slices.Contains(f.old, name) {
+				version = "0.8.0"
+			}
+			apptest.Answer(w, pushdapi.Version{Node: name, Version: version, Replaced: new(slices.Contains(f.replaced, name))})
 			return
 		}
 		apptest.Answer(w, pushdapi.Stats{Node: name, State: "serving"})
@@ -72,6 +77,36 @@ func TestPlanFollowsTheFleet(t *testing.T) {
 	check("", func(f *scalingFleet) { f.stop("a"); f.start("c") }, "m1 m2 b c", "<nil>")
 	check("", func(f *scalingFleet) { f.stop("m2") }, "m1", "m2")
 	check("a b", func(f *scalingFleet) { f.stop("a") }, "a", "nothing shows that the change works")
+}
+
+func TestPlanFailsWhileNodesStayOnTheOldRelease(t *testing.T) {
+	check := func(replaced string, meanwhile func(*scalingFleet), want string) {
+		t.Helper()
+		f := &scalingFleet{t: t, servers: map[string]*httptest.Server{}, gateways: map[string]*pushdapi.Client{}, replaced: strings.Fields(replaced), old: []string{"a", "b", "m1", "m2"}}
+		nodes := []*pushdapi.Client{f.start("a"), f.start("m1"), f.start("m2")}
+		var said strings.Builder
+		p := &plan{Options: &app.Options{Env: &app.Env{Err: &said}}, steps: []string{"all"}, several: true, gets: "upgraded", gateways: map[string]bool{},
+			nodes: nodes, selected: slices.Clone(nodes), listGateways: func() map[string]*pushdapi.Client { return maps.Clone(f.gateways) }}
+		p.change = func(_ context.Context, node *pushdapi.Client, _ *pushdapi.Stats) error {
+			f.old = slices.DeleteFunc(f.old, func(name string) bool { return name == node.Name() })
+			if node.Name() == "m1" {
+				meanwhile(f)
+			}
+			return nil
+		}
+		skipUpgraded(t.Context(), p)
+		err := p.run(t.Context())
+		if !strings.Contains(fmt.Sprint(err), want) || err != nil && app.ExitCode(err) != app.ExitPartial || strings.Contains(said.String(), "nodes upgraded") != (err == nil) {
+			t.Errorf("new binaries on %s: got %v after %q, want %q", replaced, err, &said, want)
+		}
+	}
+	nothing := func(*scalingFleet) {}
+	check("a m1 m2", nothing, "<nil>")
+	check("m1 m2", nothing, "0.8.0 on a;")
+	check("a m1", nothing, "0.8.0 on m2;")
+	check("a m1 m2", func(f *scalingFleet) { f.start("b") }, "0.8.0 on b;")
+	check("m1 m2", func(f *scalingFleet) { f.stop("a") }, "<nil>")
+	check("m1 m2", func(f *scalingFleet) { f.gateways = nil }, "do not list the gateways")
 }
 
 func TestSingleNodeIsJudgedOnRequest(t *testing.T) {

@@ -23,7 +23,7 @@ func Restart(e *app.Env) *cli.Command {
 		UsageText: "pushctl restart [NODE] [--rate N/s]\npushctl restart --all [--plan STEPS --soak TIME] [--guard EXPR]",
 		Description: `Use this command to change settings that "pushctl upgrade" cannot change, such as the number of event loops. A node with an invalid configuration is not restarted.
 
-With --all, the nodes restart one at a time. Before moving on, pushctl waits until the restarted node has reconnected to the keepers, the other nodes and the store. It also waits until that node's replica of the store has caught up, and during a new lockout of many users. The flags --plan and --guard work as they do in "pushctl upgrade". Afterwards, run "pushctl rebalance" to spread the clients evenly.
+With --all, the nodes restart one at a time. Before moving on, pushctl waits until the restarted node has reconnected to the keepers, the other nodes and the store. It also waits until that node's replica of the store has caught up, and during a new lockout of many users. The flags --plan and --guard, and the exit status, work as they do in "pushctl upgrade". Afterwards, run "pushctl rebalance" to spread the clients evenly.
 
   pushctl restart gw-1
   pushctl restart --all --plan 1,10%,all --rate 2000/s`,

@@ -32,7 +32,7 @@ func Upgrade(e *app.Env) *cli.Command {
   pushctl upgrade gw-1
   pushctl upgrade --all --plan 1,10%,all --soak 1m --guard 'drops.10s < 5/s'
 
-With --all, the nodes are upgraded one after another, and gateways last. While some nodes have a new binary installed, those without one are skipped, so you can repeat an interrupted upgrade. Gateways that stop meanwhile are left out. After each step of the plan, pushctl compares the upgraded nodes with their earlier state and with the others, as in a rollout. The upgrade stops if their users fare worse, or if they have a new problem. It also stops if the --guard condition becomes false. See "pushctl knob set --help" for the syntax of that condition.`,
+With --all, the nodes are upgraded one after another, and gateways last. While some nodes have a new binary installed, those without one are skipped, so you can repeat an interrupted upgrade. Gateways that stop meanwhile are left out. The exit status is 3 if the nodes run different releases at the end. After each step of the plan, pushctl compares the upgraded nodes with their earlier state and with the others, as in a rollout. The upgrade stops if their users fare worse, or if they have a new problem. It also stops if the --guard condition becomes false. See "pushctl knob set --help" for the syntax of that condition.`,
 		Flags: planFlags(),
 		Action: e.On(0, 1, func(o *app.Options, c *cli.Context) error {
 			p, err := readPlan(o, c)
