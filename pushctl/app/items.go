@@ -1,8 +1,8 @@
 package app
 
 import (
+	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -12,28 +12,27 @@ import (
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
 
-// Settings returns the values of the item "settings" for the whole fleet, and the revision of its last change.
-func (f *Fleet) Settings(ctx context.Context) (configitem.Values, uint64, error) {
+// Settings returns the values of the item "settings" for a scope, and the revision of the item's last change. A scope
+// without a version has the fleet's values.
+func (f *Fleet) Settings(ctx context.Context, scope keeperapi.Scope) (configitem.Values, uint64, error) {
 	items, err := f.Config(ctx, f.Read)
 	if err != nil {
 		return nil, 0, err
 	}
 	i := slices.IndexFunc(items, func(k keeperapi.KnobInfo) bool { return k.Name == keeperapi.ConfigPrefix+configitem.Settings })
-	if i < 0 {
-		return nil, 0, errors.New("the keepers run a release that cannot distribute settings: upgrade all keepers and nodes")
+	if i < 0 { // no node has declared the item yet
+		return configitem.Values{}, 0, nil
 	}
-	for _, v := range items[i].Values {
-		if v.Scope != keeperapi.Fleet || !keeperapi.IsDocument(items[i].Name, v.Value.Value) {
-			continue
-		}
-		info, err := f.Document(ctx, v.Value.Value, "", f.Read)
-		if err != nil {
-			return nil, 0, err
-		}
-		values, err := configitem.ParseValues([]byte(strings.Join(info.Lines, "\n")))
-		return values, items[i].Last, err
+	v := cmp.Or(table.At(&items[i], scope), table.At(&items[i], keeperapi.Fleet))
+	if v == nil || !keeperapi.IsDocument(items[i].Name, v.Value.Value) {
+		return configitem.Values{}, items[i].Last, nil
 	}
-	return configitem.Values{}, items[i].Last, nil
+	info, err := f.Document(ctx, v.Value.Value, "", f.Read)
+	if err != nil {
+		return nil, 0, err
+	}
+	values, err := configitem.ParseValues([]byte(strings.Join(info.Lines, "\n")))
+	return values, items[i].Last, err
 }
 
 // PrintWarnings shows the warnings about a change of items.

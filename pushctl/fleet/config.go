@@ -16,6 +16,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/textfile"
+	"github.com/pushfleet/pushfleet/internal/textlist"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
@@ -65,8 +66,14 @@ func readDocument(f *app.Fleet, item configitem.Item, files []string) (keeperapi
 		}
 		d.Content = append(d.Content, content...)
 	}
-	_, err := configitem.Check(item.Name, d.Content) // so that a wrong file does not leave this machine
-	return d, err
+	if _, err := configitem.Check(item.Name, d.Content); err != nil || item.Name != configitem.Settings { // so that a wrong file does not leave this machine
+		return d, err
+	}
+	values, _ := configitem.ParseValues(d.Content) // Check has parsed it, and must accept stored settings too
+	if err := textlist.Check(textlist.Join(values.List("proxy_trusted"))); err != nil {
+		return d, fmt.Errorf("proxy_trusted %w", err)
+	}
+	return d, nil
 }
 
 // readItemFile leaves the name out of its errors, because a user may have given a secret in its place.
@@ -82,7 +89,7 @@ func configSetCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "set", Usage: "distribute a new version of a configuration item",
 		UsageText: "pushctl config set ITEM FILE… [--on SCOPE] [--plan STEPS] [--soak TIME]\n[--guard EXPR] [--why TEXT] …",
-		Description: `Use "-" as FILE to read from standard input. For items in PEM format, you can give several files. All nodes check the item first, and if any node rejects it, nothing changes. The command shows what the new version removes, and warns if that cuts off clients. Exit status 3 means that the change is committed, but some nodes have not applied it. For "settings", the command waits up to 2m while the nodes switch one by one.
+		Description: `Use "-" as FILE to read from standard input. For items in PEM format, you can give several files. All nodes check the item first, and if any node rejects it, nothing changes. The command shows what the new version removes, and warns if that cuts off clients. Exit status 3 means that the change is committed, but some nodes have not applied it. For "settings", a file that removes a setting needs --merge or --force, and the command waits up to 2m while the nodes switch one by one.
 
   pushctl config set deny blocked.txt --why 'connection flood'
   pushctl config set certificates fullchain.pem privkey.pem \
@@ -92,6 +99,7 @@ A guard is a health condition that you give with --guard. It is checked until th
 		Flags: slices.Concat([]cli.Flag{
 			onFlag(),
 			&cli.BoolFlag{Name: "merge", Usage: "for the item \"settings\": keep the fleet's values of the keys that FILE does not have"},
+			&cli.BoolFlag{Name: "force", Usage: "for the item \"settings\": remove the settings and list entries that FILE does not have"},
 		}, rolloutFlags(), []cli.Flag{
 			&cli.BoolFlag{Name: "now", Usage: "make an emergency change without asking the nodes to check it, even if the item is frozen or being rolled out; requires --all and --why"},
 			&cli.BoolFlag{Name: "all", Usage: "with --now: change all nodes at once"},
@@ -129,6 +137,11 @@ func configSet(f *app.Fleet, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
+	if item.Name == configitem.Settings && !c.Bool("force") {
+		if err := checkKeepsSettings(c.Context, f, d, where, c.Bool("merge")); err != nil {
+			return err
+		}
+	}
 	info, err := f.PutDocument(c.Context, keeperapi.DocumentRequest{Document: d})
 	if err != nil {
 		return oldKeepers(err)
@@ -144,26 +157,7 @@ func configSet(f *app.Fleet, c *cli.Context) error {
 		return startRollout(f, c.Context, rolloutOf(c, plan, changes, revision), ask, c.Bool("no-wait"))
 	}
 	a, err := commitTxn(c.Context, f, keeperapi.Txn{Changes: changes, IfRev: revision, NowAll: c.Bool("now")}, ask)
-	if err == nil && item.Name == configitem.Settings && dropsKeys(a.Changes) {
-		fmt.Fprintln(f.Err, "note: the file replaces all settings; --merge keeps the keys that it does not have")
-	}
 	return answer(f, a, err, "")
-}
-
-// dropsKeys reports whether a new version of the item "settings" lacks a key of the old one.
-func dropsKeys(changes []keeperapi.Delta) bool {
-	for _, d := range changes {
-		if d.Item == nil {
-			continue
-		}
-		for _, line := range d.Item.Removed {
-			key, _, _ := strings.Cut(line, "=")
-			if !slices.ContainsFunc(d.Item.Added, func(added string) bool { return strings.HasPrefix(added, key+"=") }) {
-				return true
-			}
-		}
-	}
-	return false
 }
 
 // mergeSettings adds the fleet's other settings to d, and returns the revision of their last change.
@@ -171,7 +165,7 @@ func mergeSettings(ctx context.Context, f *app.Fleet, d *keeperapi.Document) (ui
 	if d.Item != configitem.Settings {
 		return 0, app.Usagef("--merge applies only to the item settings: leave it out")
 	}
-	values, last, err := f.Settings(ctx)
+	values, last, err := f.Settings(ctx, keeperapi.Fleet)
 	if err != nil {
 		return 0, err
 	}

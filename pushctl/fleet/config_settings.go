@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/urfave/cli/v2"
@@ -13,6 +14,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/table"
 )
 
 // settingsWait is how long a command waits by default for the nodes, which take turns, to switch to new settings.
@@ -30,6 +32,48 @@ func awaitingSettings(change func(*app.Fleet, *cli.Context) error) func(*app.Fle
 		}
 		return awaitSettings(c.Context, f, time.Now().Add(wait))
 	}
+}
+
+// checkKeepsSettings refuses a document that removes a setting from one of the scopes. With merge, the file names the keys
+// to change, so only a missing key counts.
+func checkKeepsSettings(ctx context.Context, f *app.Fleet, d keeperapi.Document, scopes []keeperapi.Scope, merge bool) error {
+	next, err := configitem.ParseValues(d.Content)
+	if err != nil {
+		return err
+	}
+	for _, scope := range scopes {
+		old, _, err := f.Settings(ctx, scope)
+		if err != nil {
+			return err
+		}
+		advice := "add --merge to change only the keys that the file has, or --force to replace all settings"
+		if merge {
+			maps.DeleteFunc(old, func(key string, _ any) bool { return next[key] != nil })
+			advice = "add them to the file, or add --force"
+		}
+		if removed := removedSettings(old, next); len(removed) > 0 {
+			return fmt.Errorf("nothing was changed, because the file would remove these settings of %s: %s; %s", scope, table.Safe(strings.Join(removed, ", ")), advice)
+		}
+	}
+	return nil
+}
+
+// removedSettings names the keys of old that next lacks or turns off, and the entries that its lists have lost.
+func removedSettings(old, next configitem.Values) (removed []string) {
+	for _, key := range slices.Sorted(maps.Keys(old)) {
+		_, isList := old[key].([]any)
+		switch was, is := old[key], next[key]; {
+		case is == nil, is == "" && was != "", is == false && was == true:
+			removed = append(removed, key)
+		case isList || strings.HasPrefix(key, "listen"):
+			for _, entry := range old.List(key) {
+				if !slices.Contains(next.List(key), entry) {
+					removed = append(removed, fmt.Sprintf("%q in %s", entry, key))
+				}
+			}
+		}
+	}
+	return removed
 }
 
 // switching has the revision that each node must still put in force.

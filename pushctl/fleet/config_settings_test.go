@@ -2,8 +2,10 @@ package fleet
 
 import (
 	"maps"
+	"strings"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/configitem"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
@@ -38,4 +40,22 @@ func TestOnlyNodesInTheScopeSwitch(t *testing.T) {
 	f(keeperapi.Fleet, switching{"a": 7, "b": 7})
 	f("node=a", switching{"a": 7})
 	f("zone=eu", switching{"b": 7})
+}
+
+func TestRemovedSettings(t *testing.T) {
+	f := func(old, next, want string) {
+		t.Helper()
+		before, _ := configitem.ParseValues([]byte(old))
+		after, _ := configitem.ParseValues([]byte(next))
+		if got := strings.Join(removedSettings(before, after), ", "); got != want {
+			t.Errorf("%s to %s: %q, want %q", old, next, got, want)
+		}
+	}
+	f("listen_tls = [':443']\nauth.jwt.issuer = 'a'", "presence.groups = ['a']", "auth.jwt.issuer, listen_tls")
+	f("listen_tls = [':443']", "listen_tls = [':8443']", `":443" in listen_tls`)
+	f("listen_tls = ':443'", "listen_tls = []", `":443" in listen_tls`)
+	f("listen_tls = [':443']", "listen_tls = [':8443', ':443']", "")
+	f("auth.jwt.issuer = 'a'", "auth.jwt.issuer = ''", "auth.jwt.issuer")
+	f("auth.jwt.issuer = 'a'", "auth.jwt.issuer = 'b'", "")
+	f("api.on_client_port = true", "api.on_client_port = false", "api.on_client_port")
 }

@@ -101,8 +101,14 @@ func TestConfigCommands(t *testing.T) {
 
 	f("config set settings --no-wait "+file("presence", "presence.groups = ['room:*']"), 0, "config.settings")
 	cors := file("cors", "cors.allow_origins = ['https://app.example.com']")
-	f("config set settings --dry-run "+cors, 0, "- settings: presence.groups = [\"room:*\"]\n+ settings: cors.allow_origins = [\"https://app.example.com\"]\nnote: the file replaces all")
-	if out := f("config set settings --dry-run --merge "+cors, 0, "+ settings: cors"); strings.Contains(out, "- settings") || strings.Contains(out, "note:") {
+	for _, flags := range []string{"", "--dry-run ", "--plan all ", "--on app=shop ", "--now --all --why test "} {
+		f("config set settings "+flags+cors, app.ExitFailed, ": presence.groups;")
+	}
+	f("config set settings --dry-run --force "+cors, 0, "- settings: presence.groups = [\"room:*\"]\n+ settings: cors.allow_origins = [\"https://app.example.com\"]")
+	f("config set settings --merge "+file("mask", "proxy_trusted = ['10.0.0.0', '255.0.0.0']"), app.ExitFailed, "netmask")
+	f("knob set conns.deny 10.0.0.0,255.0.0.0", app.ExitFailed, "netmask")
+	f("knob set check.urls http://127.0.0.1:1 --for 1h", app.ExitFailed, "for all nodes at once")
+	if out := f("config set settings --dry-run --merge "+cors, 0, "+ settings: cors"); strings.Contains(out, "- settings") {
 		t.Error("a merge removes a key")
 	}
 

@@ -151,7 +151,7 @@ func (h *host) checkSeededDomains(seed []byte) error {
 
 // adoptSettings adds the keys of this host's file to the item "settings".
 func (h *host) adoptSettings(ctx context.Context, f *app.Fleet) error {
-	values, _, err := f.Settings(ctx)
+	values, _, err := f.Settings(ctx, keeperapi.Fleet)
 	if err != nil {
 		return fmt.Errorf("cannot read the fleet's settings: %w; run this command on a host whose keeper is running", err)
 	}

@@ -63,7 +63,8 @@ func TestDomainOfAnUpgradedFleet(t *testing.T) {
 	j.do("n1", "init", "--adopt", "--root", first.state)
 	j.says("old.test", "config", "get", "settings")
 	origins := j.file(j.home+"/origins.toml", "cors.allow_origins = ['https://new.test']")
-	j.refused("needs a TLS listener", "", "config", "set", "settings", origins)
+	j.refused("listen_tls", "", "config", "set", "settings", origins)
+	j.refused("needs a TLS listener", "", "config", "set", "settings", origins, "--force")
 	j.do("", "config", "set", "settings", origins, "--merge", "--wait", "1m")
 	j.do("", "config", "set", "settings", origins, "--merge", "--wait", "1m", "--on", "node=n2") // n1 is not sent this revision
 	for _, host := range []string{"n1", "n2"} {

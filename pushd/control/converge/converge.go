@@ -192,7 +192,7 @@ func (s *Settings) report(err error) {
 	s.c.Log.Error("cannot apply the fleet's settings", "err", err)
 	action := "run pushctl restart --all, or pushctl config rollback settings"
 	if errors.Is(err, errListener) {
-		action = "free that address, or change it with pushctl config set settings"
+		action = "free that address, or change it with pushctl config set settings --merge"
 	}
 	s.problem.Store(&pushdapi.Problem{Code: pushdapi.ProblemSettingsPending,
 		Message: fmt.Sprintf("cannot apply the fleet's settings while running: %s; %s", err, action)})

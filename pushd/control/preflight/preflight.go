@@ -19,6 +19,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/control/listeners"
 	"github.com/pushfleet/pushfleet/pushd/control/storage/shards"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/observe/selfprobe"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
@@ -66,10 +67,13 @@ func (c *Checker) Warnings(values map[string]string) []string {
 	return all
 }
 
-// knobs refuses a retention limit that is not for the whole fleet, or would delete too much. If the loss cannot be
+// knobs refuses public URLs and retention limits that are not for the whole fleet, and a limit that would delete too much. If the loss cannot be
 // counted in time, the change passes, because the store counts again before it applies the limit.
 func (c *Checker) knobs(values map[string]string, limited []string) error {
 	for _, name := range limited {
+		if name == selfprobe.URLsKnob {
+			return fmt.Errorf("%s can only be set permanently and for all nodes at once, because any node may be the one that tests the URLs: run pushctl knob set %[1]s VALUE without flags", name)
+		}
 		if c.StoreKnobs.IsRetention(name) {
 			return fmt.Errorf("%s can only be set permanently and for all nodes at once, because it can irreversibly delete messages from the shared store: run pushctl knob set %[1]s VALUE without flags", name)
 		}

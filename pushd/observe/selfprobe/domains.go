@@ -18,9 +18,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 )
 
-// domainsMax limits the domains that one check tests.
-const domainsMax = 4
-
 // Domains is what a Checker needs to log in through the fleet's public addresses.
 type Domains struct {
 	// Names returns the public URLs and the recorded domains.
@@ -40,7 +37,7 @@ func (c *Checker) checkDomains(ctx context.Context, _ Target) {
 		return
 	}
 	var running sync.WaitGroup
-	for _, name := range names[:min(len(names), domainsMax)] {
+	for _, name := range names {
 		running.Go(func() {
 			err := c.logIn(ctx, name, token)
 			switch {

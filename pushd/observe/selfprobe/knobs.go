@@ -18,10 +18,13 @@ func NewInterval(r *knob.Registry) *knob.Duration {
 		5*time.Second, 0, time.Minute)
 }
 
+// URLsKnob is the name of the knob of NewURLs.
+const URLsKnob = "check.urls"
+
 // NewURLs declares the knob for the public URLs among Domains.Names.
 func NewURLs(r *knob.Registry) *knob.List[string] {
-	return knob.NewWordList(r, knob.Spec{Name: "check.urls", Risk: knob.Low,
-		Help: "The URLs at which your users connect, such as that of a load balancer or CDN. One node of the fleet logs in there at every check. It tests the first four of these URLs and the fleet's domains."},
+	return knob.NewWordList(r, knob.Spec{Name: URLsKnob, Risk: knob.Low,
+		Help: "The URLs at which your users connect, such as that of a load balancer or CDN. At every check, one node of the fleet logs in at each of these URLs and at the fleet's domains."},
 		"URL", readURL)
 }
 

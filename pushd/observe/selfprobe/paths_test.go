@@ -85,3 +85,15 @@ func TestLoginThroughADomain(t *testing.T) {
 	f("example.com", nil, "unknown authority")
 	f("other.test", server.TLS.Certificates, "not other.test")
 }
+
+func TestEveryPublicURLIsTested(t *testing.T) {
+	names := []string{"a.test", "b.test", "c.test", "d.test", "e.test", "f.test"}
+	c, reported := checkerOf("a", netip.AddrPort{}, nil), make(chan string, len(names))
+	c.c.Paths.Report = func(path, _, _ string) { reported <- path }
+	c.c.Domains = Domains{Names: func() []string { return names }, Token: func() string { return "token" },
+		Dial: func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }}
+	c.checkDomains(t.Context(), Target{})
+	if len(reported) != len(names) {
+		t.Errorf("%d of %d URLs were tested", len(reported), len(names))
+	}
+}
