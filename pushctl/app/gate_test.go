@@ -50,7 +50,8 @@ func TestGateOf(t *testing.T) {
 	plain([]string{"10.0.0.1:7402", "10.0.0.1:7500"}, gate{"10.0.0.1:7500", false})
 	same([]string{"10.0.0.1:444", "10.0.0.1:443"}, gate{"10.0.0.1:443", true})
 	same([]string{"10.0.0.1:7402", "10.0.0.1:444"}, none)
-	f([]string{"10.0.0.1:443", "10.0.0.1:7500"}, gate{"10.0.0.1:7500", false}, gate{"10.0.0.1:443", true})
+	same([]string{"10.0.0.1:443", "10.0.0.1:7500"}, gate{"10.0.0.1:443", true})
+	f([]string{"0.0.0.0:443", "0.0.0.0:7500"}, gate{"127.0.0.1:7500", false}, gate{"127.0.0.1:443", true})
 	dead := pushdapi.New(filepath.Join(t.TempDir(), "none.sock"), pushdapi.Options{})
 	if got := ask(dead, true); got != (gate{GateDefault, false}) {
 		t.Errorf("a node that is dead: %v", got)

@@ -109,7 +109,7 @@ func findNode(ctx context.Context, places []string) (string, error) {
 const GateDefault = "127.0.0.1:7400"
 
 // GateOf is where clients of a node connect, as the node says, and whether by TLS:
-// only so if it has to be, else where it has nothing else. It is GateDefault when the
+// only so if it has to be, or if the node takes nothing else from this machine. It is GateDefault when the
 // node does not answer, or does not say. The error tells what else to do when no
 // client can connect there by itself.
 func GateOf(ctx context.Context, node *pushdapi.Client, needTLS bool) (addr string, byTLS bool, err error) {
@@ -134,7 +134,7 @@ func GateOfStats(node *pushdapi.Client, s *pushdapi.Stats, needTLS bool) (addr s
 		}
 	}
 	switch {
-	case !needTLS && len(plain) > 0:
+	case !needTLS && len(plain) > 0 && (len(secure) == 0 || s.Shadow || IsLoopback(reach(node, plain[0]))):
 		return reach(node, plain[0]), false, nil
 	case len(secure) > 0:
 		return reach(node, secure[0]), true, nil
@@ -142,6 +142,12 @@ func GateOfStats(node *pushdapi.Client, s *pushdapi.Stats, needTLS bool) (addr s
 		return "", false, errors.New("the node has no TLS listener for clients: remove --tls, or start the node with --listen-tls")
 	}
 	return "", false, fmt.Errorf("the node's client listener at %s accepts connections only through a proxy (PROXY protocol): give the proxy's address with --addr HOST:PORT", table.Safe(List(s.Clients, "and")))
+}
+
+// IsLoopback reports whether HOST:PORT is on this machine's loopback interface.
+func IsLoopback(addr string) bool {
+	host, _, _ := net.SplitHostPort(addr)
+	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
 
 // reach is how to reach an address of a node: all its interfaces by the one that we

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/internal/swarm"
 	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/table"
 	"github.com/urfave/cli/v2"
 )
 
@@ -22,7 +24,7 @@ func withPeers(e *app.Env, p peers) *cli.Command {
 	return &cli.Command{
 		Name: "bench", Category: "experiment", Usage: "load-test a node or a test fleet",
 		UsageText: "pushctl bench COMMAND [FLAG]…",
-		Description: `Latency is measured from the time at which a message was scheduled to be sent. The results therefore include any delay caused by a stall of the node or the load generator. If a run is invalid, the command says so and exits with status 1. Except with "users", the target node must have a loopback address. Ctrl-C ends a run early and still prints the report.
+		Description: `Latency is measured from the time at which a message was scheduled to be sent. The results therefore include any delay caused by a stall of the node or the load generator. If a run is invalid, the command says so and exits with status 1. Except with "users", the target node must have a loopback address. A node that may have real users needs --test-fleet. Ctrl-C ends a run early and still prints the report.
 
   pushctl bench soak --conns 10000 --rate 1000/s --for 60s`,
 		Subcommands: []*cli.Command{
@@ -58,7 +60,7 @@ func benchMsggen(e *app.Env) *cli.Command {
 
   pushctl bench msggen --rate 1000/s --arrivals poisson --users 10000 --choice zipf --for 60s
   pushctl bench msggen --num 100 --interval 10ms --count 100000`,
-		Flags: app.Flags(publishFlags("1000/s"), reportFlag(""),
+		Flags: app.Flags(publishFlags("1000/s"), reportFlag(""), testFleetFlag(),
 			&cli.IntFlag{Name: "users", Usage: "publish to `N` users, named u-0, u-1 and so on", Value: 10_000},
 			&cli.IntFlag{Name: "num", Usage: "send `N` messages at a time", Value: 1},
 			&cli.DurationFlag{Name: "interval", Usage: "send a batch at intervals of `TIME`, instead of using --rate"},
@@ -198,7 +200,7 @@ func benchDemo(e *app.Env) *cli.Command {
 
   pushctl bench demo &
   pushctl top --by wait -w`,
-		Flags: app.Flags([]cli.Flag{addrFlag()},
+		Flags: app.Flags([]cli.Flag{addrFlag(), testFleetFlag()},
 			&cli.IntFlag{Name: "conns", Usage: "open `N` connections", Value: 50},
 			&cli.StringFlag{Name: "rate", Usage: "publish `R` messages per second", Value: "200/s"}),
 		Action: benchAction(e, func(b *benchRun) (*Report, error) {
@@ -217,7 +219,7 @@ func addrFlag() cli.Flag {
 
 func clientFlags(conns int) []cli.Flag {
 	return []cli.Flag{
-		addrFlag(),
+		addrFlag(), testFleetFlag(),
 		&cli.IntFlag{Name: "conns", Aliases: []string{"n"}, Usage: "open `N` connections", Value: conns},
 		&cli.StringFlag{Name: "ramp", Usage: "open `R` connections per second; \"max\" opens thousands at once", Value: "5000/s"},
 		&cli.BoolFlag{Name: "tls", Usage: "connect with wss:// or https://, without verifying the certificate; this is the default if the node has only TLS listeners"},
@@ -295,6 +297,13 @@ func benchAction(e *app.Env, f func(*benchRun) (*Report, error)) cli.ActionFunc 
 		if byTLS {
 			b.target.TLS = &tls.Config{InsecureSkipVerify: true} // the node is on this machine
 		}
+		stats, err := node.Stats(c.Context)
+		if err != nil {
+			return fmt.Errorf("cannot reach a node at %s: %w; start a node (make run) or select one with --node", node.Addr(), err)
+		}
+		if err := checkTestNode(c, stats); err != nil {
+			return err
+		}
 		r, err := f(b)
 		if r == nil || err != nil {
 			return err
@@ -304,6 +313,30 @@ func benchAction(e *app.Env, f func(*benchRun) (*Report, error)) cli.ActionFunc 
 		}
 		return cmp.Or(err, r.Err(c.Bool("allow-invalid"), c.Bool("allow-loss")))
 	})
+}
+
+func testFleetFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "test-fleet", Usage: "confirm that the nodes serve no real users"}
+}
+
+// checkTestNode refuses a node that may have real users, unless the operator says that it has none. A node that does not
+// authenticate its clients serves only its own machine.
+func checkTestNode(c *cli.Context, s *pushdapi.Stats) error {
+	var sign string
+	public := slices.IndexFunc(s.Clients, func(addr string) bool { return !app.IsLoopback(addr) || slices.Contains(s.ClientsProxy, addr) })
+	switch {
+	case c.Bool("test-fleet") || s.Auth.Mode == "none" || s.Auth.Mode == "":
+		return nil
+	case public >= 0:
+		sign = "accepts clients from other machines at " + s.Clients[public]
+	case s.Users > 0:
+		sign = "has users online"
+	case len(s.Links) > 0:
+		sign = "is linked to other nodes"
+	default:
+		return nil
+	}
+	return app.Usagef("node %s %s, and this load could harm real users: add --test-fleet if there are none", table.Safe(s.Node), table.Safe(sign))
 }
 
 // clients reads the flags about connections.

@@ -2,10 +2,13 @@ package bench
 
 import (
 	"fmt"
+	"strings"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/table"
 	"github.com/urfave/cli/v2"
 )
 
@@ -13,11 +16,12 @@ func benchKeeper(e *app.Env, p peers) *cli.Command {
 	return &cli.Command{
 		Name: "keeper", Usage: "measure how fast a changed setting reaches many nodes",
 		UsageText: "pushctl bench keeper [--watchers N,N] [--sets N] [--writers N --for TIME]",
-		Description: `This benchmark simulates nodes that have their own label and their own runtime setting, "bench.value". Real nodes are not affected. After the run, only the change history of that setting remains. A change is complete when the last node has confirmed it. With --etcd, the same test also runs against an etcd cluster, in alternating rounds.
+		Description: `This benchmark simulates nodes that have their own label and their own runtime setting, "bench.value". Keepers whose nodes can be reached from other machines need --test-fleet. After the run, only the change history of that setting remains. A change is complete when the last node has confirmed it. With --etcd, the same test also runs against an etcd cluster, in alternating rounds.
 
   pushctl bench keeper --watchers 1,100,1000 --sets 200
   pushctl bench keeper --watchers 1 --writers 64 --for 10s    # kill the leader meanwhile`,
 		Flags: []cli.Flag{
+			testFleetFlag(),
 			&cli.StringFlag{Name: "watchers", Usage: "run the test once for each number of simulated nodes in the list `N,N`, which must be in ascending order", Value: "1,100,1000"},
 			&cli.IntFlag{Name: "sets", Usage: "make `N` changes for each number of nodes", Value: 100},
 			&cli.IntFlag{Name: "writers", Usage: "run `N` concurrent writers that do not wait for the nodes", Value: 64},
@@ -46,6 +50,9 @@ func benchKeeper(e *app.Env, p peers) *cli.Command {
 			if k.Sets < 1 || k.Writers < 1 {
 				return app.Usagef("bench keeper: --sets and --writers must be above 0")
 			}
+			if err := checkTestKeepers(c, f); err != nil {
+				return err
+			}
 			k.Client = f.Client
 			out := &Out{Now: e.Now}
 			if f.ForPeople() {
@@ -61,4 +68,18 @@ func benchKeeper(e *app.Env, p peers) *cli.Command {
 			return f.Print(app.One(r, nil))
 		},
 	}
+}
+
+// checkTestKeepers is checkTestNode for keepers, which know only the API addresses of their nodes.
+func checkTestKeepers(c *cli.Context, f *app.Fleet) error {
+	if c.Bool("test-fleet") {
+		return nil
+	}
+	nodes, err := f.Nodes(c.Context, keeperapi.Read{})
+	for _, n := range nodes {
+		if _, address, hasAPI := strings.Cut(n.Address, "://"); hasAPI && !app.IsLoopback(address) {
+			return app.Usagef("these keepers serve the node %s, and this load could harm real users: add --test-fleet if there are none", table.Safe(n.ID))
+		}
+	}
+	return err
 }

@@ -34,7 +34,7 @@ After the steady phase, each step disturbs the users, and waits until they have 
 		Flags: app.Flags(allowFlags(), reportFlag(""),
 			&cli.StringFlag{Name: "key", Usage: "sign the users' tokens with the private key or shared secret in `FILE`"},
 			&cli.StringFlag{Name: "kid", Usage: "use `ID` as the key ID of the tokens"},
-			&cli.BoolFlag{Name: "test-fleet", Usage: "confirm that nodes beyond loopback serve no real users"},
+			testFleetFlag(),
 			&cli.IntFlag{Name: "users", Usage: "run `N` users", Value: 10_000},
 			&cli.StringFlag{Name: "ramp", Usage: "let `R` users arrive per second; \"max\" follows the nodes' pace", Value: "1000/s"},
 			&cli.DurationFlag{Name: "for", Usage: "run the steady phase for `TIME`", Value: time.Minute},
@@ -154,6 +154,9 @@ func findFleet(o *app.Options, c *cli.Context, u *Users) error {
 		if stats.Auth.Mode != "jwt" {
 			return fmt.Errorf("node %s does not accept client tokens: run it with --auth jwt, or use pushctl bench soak", stats.Node)
 		}
+		if err := checkTestNode(c, stats); err != nil {
+			return err
+		}
 		for name, value := range map[string]string{"aud": stats.Auth.Audience, "iss": stats.Auth.Issuer} {
 			if value != "" {
 				claims[name] = value
@@ -169,8 +172,6 @@ func findFleet(o *app.Options, c *cli.Context, u *Users) error {
 		}
 		listener := netip.AddrPortFrom(resolved.AddrPort().Addr().Unmap(), resolved.AddrPort().Port())
 		switch {
-		case !listener.Addr().IsLoopback() && !c.Bool("test-fleet"):
-			return app.Usagef("node %s is at %v, and this load could harm its users: add --test-fleet if it has none", stats.Node, listener)
 		case i > 0 && secure != (u.Swarm.TLS != nil):
 			return fmt.Errorf("only some nodes have a listener without TLS: add --tls")
 		case secure:

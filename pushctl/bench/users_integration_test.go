@@ -48,3 +48,28 @@ func TestUsersOnARealNode(t *testing.T) {
 		t.Errorf("%g deliveries, %g logins after the cut, and %+v", deliveries, returned, node.Stats().Inbox)
 	}
 }
+
+func TestNodeWithRealUsersNeedsTestFleet(t *testing.T) {
+	secret := filepath.Join(t.TempDir(), "secret")
+	if err := os.WriteFile(secret, []byte(strings.Repeat("x", 32)), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	node := testnode.Start(t, func(c *testnode.Config) {
+		c.Auth, c.JWT.HS256SecretFile, c.ListenProxy = "jwt", secret, []string{"127.0.0.1:0"}
+	})
+	f := func(command string, want int) {
+		t.Helper()
+		var out bytes.Buffer
+		env := app.Blank()
+		env.Out, env.Err = &out, &out
+		status := app.Run(append([]string{"--node", node.AdminSocket(), "bench"}, strings.Fields(command)...), env, Bench)
+		if status != want || want == app.ExitUsage && !strings.Contains(out.String(), "--test-fleet") {
+			t.Errorf("%s: status %d, want %d:\n%s", command, status, want, &out)
+		}
+	}
+	f("users --users 1 --for 1ms --key "+secret, app.ExitUsage)
+	for _, command := range []string{"flood -n 1 --for 1ms", "msggen --count 1", "soak -n 1 --for 1ms", "broadcast -n 1", "demo --for 1ms"} {
+		f(command, app.ExitUsage)
+	}
+	f("msggen --count 1 --test-fleet", app.ExitFine)
+}

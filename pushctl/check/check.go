@@ -7,7 +7,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"net/url"
 	"slices"
 	"sync"
@@ -171,7 +170,7 @@ func nodeTarget(ctx context.Context, node *pushdapi.Client, grant pushdapi.Check
 		t.skip = "the node reports no client address"
 	case err != nil:
 		t.skip = "the node accepts only the PROXY protocol, so only the proxy's URL can be tested"
-	case network == "tcp" && isLoopback(addr) && !isLoopback(apiAddr):
+	case network == "tcp" && app.IsLoopback(addr) && !app.IsLoopback(apiAddr):
 		t.skip = "the node accepts clients only on loopback; run pushctl check --node SOCKET on its host"
 	case secure:
 		t.url = &url.URL{Scheme: "https", Host: addr, Path: "/connect"}
@@ -183,14 +182,9 @@ func nodeTarget(ctx context.Context, node *pushdapi.Client, grant pushdapi.Check
 
 // preferPublic removes the loopback listeners if another one can be tested.
 func preferPublic(s pushdapi.Stats) *pushdapi.Stats {
-	public := slices.DeleteFunc(slices.Clone(s.Clients), func(addr string) bool { return isLoopback(addr) || slices.Contains(s.ClientsProxy, addr) })
+	public := slices.DeleteFunc(slices.Clone(s.Clients), func(addr string) bool { return app.IsLoopback(addr) || slices.Contains(s.ClientsProxy, addr) })
 	if len(public) > 0 {
 		s.Clients = public
 	}
 	return &s
-}
-
-func isLoopback(addr string) bool {
-	host, _, _ := net.SplitHostPort(addr)
-	return host == "localhost" || net.ParseIP(host).IsLoopback()
 }
