@@ -18,9 +18,9 @@ func secondFleet(v *View) []Finding {
 	for _, k := range v.Keepers {
 		switch s := k.Status; {
 		case len(s.FormerRunning) > 0:
-			return []Finding{finding("hosts from before the restore or recovery are running: " + Names(s.FormerRunning) + effect + stop + "on those hosts, or on this fleet's hosts if the restore was a drill")}
+			return []Finding{finding("hosts from before the restore or recovery are running: " + Names(s.FormerRunning) + effect + stop + "on those hosts, or on this fleet's hosts if the restore was a mistake")}
 		case s.RestoredAt != "":
-			return []Finding{finding("a restored copy of this fleet is running at " + s.RestoredAt + effect + stop + "there if it is a drill, or on this fleet's hosts if it replaces them")}
+			return []Finding{finding("a restored copy of this fleet is running at " + s.RestoredAt + effect + stop + "there if the restore was a mistake, or on this fleet's hosts if it replaces them")}
 		}
 	}
 	return nil

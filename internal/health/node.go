@@ -202,7 +202,7 @@ func tokenKeysFailing(s, _ *pushdapi.Stats) string {
 
 func proxiedWithoutAuth(s, _ *pushdapi.Stats) string {
 	age := s.Auth.ProxiedSeconds
-	return when(age > 0 && age < proxiedFor.Seconds(), "clients come through a proxy, but the node runs with --auth none, so anyone who reaches the proxy can connect under a user name of their choice; set --auth jwt")
+	return when(age > 0 && age < proxiedFor.Seconds(), "clients that come through a proxy are refused, because the node runs with --auth none; set --auth jwt")
 }
 
 // clientCertificate names the certificate of the client listener, also if it is a configuration item.

@@ -42,6 +42,8 @@ type FleetSettings struct {
 	JWTKeysURL  string `json:"jwt_keys_url,omitempty"` // instead of JWTKeys
 	JWTAudience string `json:"jwt_audience,omitempty"`
 	JWTIssuer   string `json:"jwt_issuer,omitempty"`
+	// Drill marks a fleet that tests a backup. It has the original's configuration, and must not act on it outside itself.
+	Drill bool `json:"drill,omitempty" added:"9"`
 }
 
 // Applicant is a machine that joins. It makes its token and its private keys itself, and sends neither.

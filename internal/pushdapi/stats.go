@@ -276,7 +276,7 @@ type Auth struct {
 	Issuer     string   `json:"issuer,omitempty"`      // that its iss must be
 	Keys       int      `json:"keys"`                  // in force
 	Failing    []string `json:"failing,omitempty"`     // files and URLs of keys that could not be read last, and why; their old keys stay in force
-	// ProxiedSeconds is the time since a client last came through a proxy; 0 if none has, or if the mode is not none.
+	// ProxiedSeconds is the time since the mode none last refused a client that came through a proxy; 0 for never.
 	ProxiedSeconds float64 `json:"proxied_seconds,omitempty"`
 }
 

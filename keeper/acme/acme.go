@@ -40,9 +40,11 @@ type Config struct {
 	Revision  func() uint64
 	// SetItems changes items together, unless one has changed after a revision. It waits for the nodes.
 	SetItems func(ctx context.Context, items Items, ifRev uint64) error
-	KeyFile  string // of this keeper's ACME account; created when first needed
-	Now      func() time.Time
-	Log      *slog.Logger
+	// Suspended reports whether the fleet must not contact a CA. It may be nil.
+	Suspended func() bool
+	KeyFile   string // of this keeper's ACME account; created when first needed
+	Now       func() time.Time
+	Log       *slog.Logger
 }
 
 // Manager is safe for concurrent use.
@@ -84,7 +86,9 @@ func (m *Manager) Renew() error {
 // Run reconciles until ctx ends.
 func (m *Manager) Run(ctx context.Context) {
 	for pause(ctx) {
-		m.take(ctx, m.observe().next(m.c.Now()))
+		if m.c.Suspended == nil || !m.c.Suspended() {
+			m.take(ctx, m.observe().next(m.c.Now()))
+		}
 	}
 }
 

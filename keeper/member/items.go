@@ -19,6 +19,10 @@ import (
 func (m *Member) newACME() *acme.Manager {
 	return acme.New(acme.Config{Item: m.state.Item, Scoped: m.state.ScopedItem, Earlier: m.state.EarlierItems, ChangedBy: m.changedBy, Revision: m.state.Revision,
 		KeyFile: filepath.Join(m.cfg.Store.Dir, "acme-account.key"), Now: time.Now, Log: m.log,
+		Suspended: func() bool {
+			settings := m.state.Trust().Settings
+			return settings != nil && settings.Drill
+		},
 		SetItems: func(ctx context.Context, items acme.Items, ifRev uint64) error {
 			return m.api.SetItems(ctx, acme.Author, items, ifRev)
 		}})

@@ -14,11 +14,11 @@ import (
 // reads. Each command carries the lowest that understands all of it, see Needs,
 // and a leader writes none that one of the members cannot read: so releases mix
 // during an upgrade, and can be taken back until something new is used.
-const Version = 8
+const Version = 9
 
 // FirstRelease returns the first release that reads a version, from 1 to Version.
 func FirstRelease(version int) string {
-	return [Version]string{"0.1.0", "0.2.0", "0.2.0", "0.2.0", "0.3.0", "0.4.0", "0.6.0", "0.7.0"}[version-1]
+	return [Version]string{"0.1.0", "0.2.0", "0.2.0", "0.2.0", "0.3.0", "0.4.0", "0.6.0", "0.7.0", "0.9.0"}[version-1]
 }
 
 // versionLists is the one from which on knobs take lists.
@@ -156,6 +156,9 @@ func (c *Command) Needs() int {
 	case Revocation, Readdress:
 		return 6
 	case keeperapi.Founding:
+		if b.Settings.Drill {
+			return 9
+		}
 		if len(b.Former) > 0 || b.CA.Retired != "" {
 			return 6
 		}

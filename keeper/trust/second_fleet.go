@@ -19,7 +19,7 @@ const (
 )
 
 // secondFleet is what this keeper has seen of another fleet with the same credentials. A restored fleet
-// stops the old one's nodes, unless it is a drill.
+// stops the old one's nodes. A drill has no former hosts.
 type secondFleet struct {
 	mu         sync.Mutex
 	former     []string

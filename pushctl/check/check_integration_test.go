@@ -159,7 +159,7 @@ func (f writerFunc) Write(b []byte) (int, error) {
 }
 
 func TestResultsArePrintedBeforeTheIdleTest(t *testing.T) {
-	n := testnode.Start(t, nil)
+	n := nodeWithTokens(t)
 	proxy := httptest.NewServer(httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: n.Client()}))
 	defer proxy.Close()
 	var out []byte

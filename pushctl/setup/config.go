@@ -83,6 +83,9 @@ func (h *host) nodeConfig(e *keeperapi.Enrolled) string {
 	if h.root != "" {
 		t.set("state_dir", h.stateDir(pushd), "admin_socket", h.adminSocket())
 	}
+	if e.Settings.Drill {
+		t.WriteString("drill = true\n")
+	}
 	if e.Shadow {
 		t.WriteString("shadow = true\nlisten = [\":7400\"]\nlisten_tls = [\":7443\"]\nhealth = \":7404\"\nkeeper = [\"off\"]\ninbox = 1\n")
 		t.table("tls") // mirrored clients accept any certificate

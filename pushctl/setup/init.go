@@ -44,7 +44,7 @@ Without --auth-jwt-keys, it also creates a key for signing client tokens. The ho
 		Flags: slices.Concat(domainFlags(), hostFlags(), app.CAFlags(), []cli.Flag{
 			&cli.StringFlag{Name: "restore", Usage: "continue the fleet that pushctl backup saved in `FILE`"},
 			passphraseFlag(),
-			&cli.BoolFlag{Name: "drill", Usage: "with --restore: test the backup, and leave the old fleet running"},
+			&cli.BoolFlag{Name: "drill", Usage: "with --restore: test the backup, without contacting the old fleet or its back ends"},
 			&cli.StringFlag{Name: "fleet", Value: "fleet", Usage: "use `NAME` for the fleet and its contexts (default: fleet)"},
 			&cli.StringFlag{Name: "auth-jwt-keys", Usage: "verify client tokens with the public keys in `FILE`, or at an https:// URL"},
 			&cli.StringFlag{Name: "auth-jwt-audience", Usage: "require the \"aud\" claim of client tokens to be `NAME`"},

@@ -83,10 +83,15 @@ func (h *host) openBackup(o *app.Options, c *cli.Context) (err error) {
 	case m.Format == formatWithoutCA:
 		return errors.New("this backup is from a fleet that was not created with pushctl init, so nothing was changed: start new keepers and nodes, and run pushctl restore")
 	case h.installed == nil || exists(h.identity(pushd).Path(identity.ReplacedFile)):
+	case h.journal.Restore.isOf(m) && c.Bool("drill") && !h.journal.Restore.Drill && (h.journal.restoring() || !c.Bool("replace")):
+		return errors.New("the restore of this backup has begun here without --drill, so it cannot become a drill: leave out --drill, or use another host")
 	case h.journal.Restore.isOf(m) && h.journal.restoring():
 		h.backup = m
 		return nil
 	case h.journal.Restore.isOf(m) && (!c.Bool("replace") || h.isRunning() || h.journal.Init != nil):
+		if h.journal.Restore.Drill && !c.Bool("drill") && h.journal.Init == nil {
+			return errors.New("this host runs a drill of this backup, so nothing was changed: for a real restore, " + replaceAdvice)
+		}
 		fmt.Fprintln(o.Err, "this backup was already restored here")
 		return nil
 	case c.Bool("replace"):
@@ -107,12 +112,11 @@ func (h *host) prepareRestore(o *app.Options, c *cli.Context) error {
 	if h.isRunning() {
 		return errRunning
 	}
-	if running := h.oldHostsRunning(c.Context); len(running) > 0 {
-		hosts := table.Safe(app.List(running, "and"))
-		if !c.Bool("drill") {
+	if !c.Bool("drill") {
+		if running := h.oldHostsRunning(c.Context); len(running) > 0 {
+			hosts := table.Safe(app.List(running, "and"))
 			return fmt.Errorf("the old fleet still runs on %s, so nothing was changed: run systemctl disable --now pushd keeper there, or add --drill to test the backup beside that fleet", hosts)
 		}
-		fmt.Fprintf(o.Err, "warning: the old fleet keeps running on %s; keep clients away from this copy, and expect both fleets to report second_fleet until you stop it\n", hosts)
 	}
 	if h.installed != nil {
 		if err := h.markReplaced(); err != nil {
@@ -155,7 +159,10 @@ func (h *host) foundFromBackup(f *keeperapi.Founding, drill bool, now time.Time)
 			return err
 		}
 	}
-	drill = drill || h.journal.Restore.isOf(h.backup) && h.journal.Restore.Drill
+	drill = drill || h.journal.Restore.isOf(h.backup) && h.journal.Restore.Drill && h.journal.restoring()
+	if f.Settings.Drill = drill; drill {
+		f.Former = nil // the keepers would look for these hosts, and notify them
+	}
 	h.journal.Restore = &restoration{Backup: h.backup.id(), Drill: drill}
 	return h.saveJournal()
 }
@@ -166,7 +173,6 @@ func (h *host) restore(o *app.Options, c *cli.Context) error {
 		return app.Partial(fmt.Errorf("the restore has not finished: start these programs, and repeat this command:\n  %s\n  %s", h.startCommand(keeper), h.startCommand(pushd)))
 	}
 	r := h.journal.Restore
-	r.Drill = r.Drill || c.Bool("drill")
 	// The keeper comes first, so that the node never runs without the fleet's settings.
 	err := h.startAndAwait(c.Context, keeper, func() bool { return !exists(h.identity(keeper).Path(identity.SeedFile)) })
 	if err == nil {
@@ -197,7 +203,9 @@ func (h *host) restore(o *app.Options, c *cli.Context) error {
 		tokens = append(tokens, t.Name)
 	}
 	fmt.Fprintln(o.Err, revivalWarning(tokens))
-	if !r.Drill { // the first gateway may be newer than the backup
+	if r.Drill {
+		fmt.Fprintln(o.Err, "this fleet is a drill: it sends no webhooks, orders no certificates and tests no public URLs; keep real clients away from it")
+	} else { // the first gateway may be newer than the backup
 		fmt.Fprintln(o.Err, "warning: no earlier join token works; if you use gateways, put the output of pushctl invite --gateway into your launch template, and replace them")
 	}
 	old, _ := configitem.ParseValues(h.backup.Files["pushd.toml"]) // pushctl backup has parsed it

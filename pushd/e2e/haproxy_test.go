@@ -24,6 +24,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/golang-jwt/jwt/v5"
+
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testprogram"
 )
@@ -40,8 +42,9 @@ type haproxy struct {
 func startHAProxy(t *testing.T) *haproxy {
 	t.Helper()
 	program := tool(t, "haproxy")
-	h := &haproxy{node: startPushd(t, "--listen-proxy", "127.0.0.1:0", "--proxy-trusted", "127.0.0.1")}
 	dir := shortDir(t)
+	h := &haproxy{node: startPushd(t, "--listen-proxy", "127.0.0.1:0", "--proxy-trusted", "127.0.0.1",
+		"--auth", "jwt", "--auth-jwt-hs256-secret-file", writeConfig(t, dir, "secret", balancedSecret))}
 	var pair string
 	h.ca, pair = certificate(t, dir)
 	var tcp, http *os.File
@@ -77,6 +80,11 @@ func startHAProxy(t *testing.T) *haproxy {
 	tcp.Close() // or clients would wait for ever for one that has ended
 	http.Close()
 	return h
+}
+
+// connectPath is the path and query with which a user logs in through the proxy.
+func connectPath(t *testing.T, user string) string {
+	return "/connect?token=" + sign(t, jwt.SigningMethodHS256, []byte(balancedSecret), user, time.Hour)
 }
 
 // listener is an address with the socket that listens there: whoever comes
@@ -139,7 +147,7 @@ func TestHAProxyWebSocket(t *testing.T) {
 	d := npmClients(t, "CA="+h.ca)
 	f := func(client, addr, source string) {
 		t.Helper()
-		d.do(map[string]any{"do": "ws", "client": client, "url": "wss://" + addr + "/connect?user=" + client,
+		d.do(map[string]any{"do": "ws", "client": client, "url": "wss://" + addr + connectPath(t, client),
 			"protocols": []string{"push.v1"}, "localAddress": source})
 		d.next(client, "open")
 		d.next(client, "control")
@@ -180,7 +188,7 @@ func TestHAProxyIsNotBuffering(t *testing.T) {
 	f := func(user, addr, version, source string, header ...string) {
 		t.Helper()
 		args := []string{"--cacert", h.ca, version, "--interface", source}
-		lines := curl(t, append(append(args, header...), "https://"+addr+"/connect?user="+user)...)
+		lines := curl(t, append(append(args, header...), "https://"+addr+connectPath(t, user))...)
 		mark, kind := `{"seq":`, `{"type":"hello"`
 		if header != nil {
 			mark, kind = `data: {"seq":`, "event: hello"
@@ -215,9 +223,9 @@ func TestHAProxyPassesOnThatTheNodeIsFull(t *testing.T) {
 	if _, err := h.node.API.SetKnob(t.Context(), "conns.max", pushdapi.KnobSet{Value: "1", Why: "test"}); err != nil {
 		t.Fatal(err)
 	}
-	line(t, curl(t, "--cacert", h.ca, "https://"+h.tcp+"/connect?user=ann"), `{"type":"hello"`)
+	line(t, curl(t, "--cacert", h.ca, "https://"+h.tcp+connectPath(t, "ann")), `{"type":"hello"`)
 	for range 20 {
-		code := curl(t, "--cacert", h.ca, "-o", "/dev/null", "-w", "%{http_code} %header{retry-after}\\n", "https://"+h.http+"/connect?user=bob")
+		code := curl(t, "--cacert", h.ca, "-o", "/dev/null", "-w", "%{http_code} %header{retry-after}\\n", "https://"+h.http+connectPath(t, "bob"))
 		if got := line(t, code, ""); !strings.HasPrefix(got, "503 ") || got == "503 " {
 			t.Fatalf("a full node: %q, want 503 and when to come back", got)
 		}
@@ -238,7 +246,7 @@ func TestHAProxyEndsRequestsByAnEmptyFrame(t *testing.T) {
 	transport := &http.Transport{ForceAttemptHTTP2: true, TLSClientConfig: &tls.Config{RootCAs: roots}}
 	defer transport.CloseIdleConnections()
 	for range 2 { // the second may come over the same connection to the node
-		req, err := http.NewRequest(http.MethodGet, "https://"+h.http+"/connect?user=a&poll=1", io.NopCloser(strings.NewReader("")))
+		req, err := http.NewRequest(http.MethodGet, "https://"+h.http+connectPath(t, "a")+"&poll=1", io.NopCloser(strings.NewReader("")))
 		if err != nil {
 			t.Fatal(err)
 		}

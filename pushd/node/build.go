@@ -62,7 +62,7 @@ func newNode(cfg config.Config, log *slog.Logger, h *upgrade.Predecessor) (*Node
 	}
 	size.Knobs, size.Log = n.knobs.reactor, log
 	n.loops = &loops.Pool{Config: size}
-	if cfg.API.On() || cfg.API.OnClientPort {
+	if cfg.TakesTokens() {
 		n.bearers = access.NewBook(cfg.TokensPath(), log)
 	}
 	n.tlsFiles, err = credentials.OpenTLSFiles(&n.cfg, log)
@@ -122,7 +122,7 @@ func (n *Node) buildGateway() error {
 	n.shared = conn.NewShared(conn.Core{Epoch: n.epoch, Clock: clock, Router: routes, Messages: messages, Apps: n.knobs.queue.Apps,
 		Knobs: n.knobs.session, QueueKnobs: n.knobs.queue, RouterKnobs: n.knobs.router})
 	n.shared.Networks.Proxies = n.cfg.ProxyTrusted
-	n.shared.Logins = conn.Logins{TokenCookie: n.cfg.JWT.Cookie, AllowOrigins: n.cfg.CORSOrigins, Shadow: n.cfg.Shadow}
+	n.shared.Logins = conn.Logins{TokenCookie: n.cfg.JWT.Cookie, AllowOrigins: n.cfg.CORSOrigins, Shadow: n.cfg.Shadow, DirectOnly: n.cfg.Auth == config.AuthNone}
 	n.shared.Uplink = conn.Uplink{Available: n.events.Any, Send: n.events.Uplink()}
 	n.shared.Meters = conn.Meters{Closed: stats.NewClosed(int(n.knobs.closed.Get())), Tracer: trace.New(), History: past, Traffic: traffic.New(),
 		Tap: n.newTap(clock)}

@@ -41,7 +41,12 @@ func (n *Node) useItems() {
 	items := n.items
 	n.applyItems()
 	if !n.cfg.Shadow {
-		items.Pusher.Use(func(apps []*pusher.App) { n.pusher.setApps(apps, n.shared.Router, n.loops) })
+		items.Pusher.Use(func(apps []*pusher.App) {
+			if n.cfg.Drill {
+				apps = withoutWebhooks(apps)
+			}
+			n.pusher.setApps(apps, n.shared.Router, n.loops)
+		})
 	}
 	if n.tokens != nil {
 		items.TokenKeys.Use(func(keys []auth.Key) { n.tokens.UseKeys(keys, items.TokenKeys.FromKeepers()) })
@@ -57,6 +62,15 @@ func (n *Node) useItems() {
 		})
 	}
 	items.MarkServing()
+}
+
+func withoutWebhooks(apps []*pusher.App) (silent []*pusher.App) {
+	for _, original := range apps {
+		app := *original
+		app.WebhookURL = ""
+		silent = append(silent, &app)
+	}
+	return silent
 }
 
 // applyItems hands the items that have no files to the parts of the node that exist. Each part ignores an unchanged item.

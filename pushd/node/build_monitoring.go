@@ -58,6 +58,9 @@ func (n *Node) buildChecker() {
 		}}
 	domains := selfprobe.Domains{Token: n.testToken, Certificates: n.items.Certificates.Get,
 		Names: func() (names []string) {
+			if n.cfg.Drill { // the names lead to the original fleet
+				return nil
+			}
 			names = append(names, n.knobs.urls.Get()...)
 			for _, d := range n.items.Domains.Get() {
 				names = append(names, d.Name)

@@ -63,10 +63,10 @@ func (c *configured) awaitDrift(reason string) {
 
 func TestOnlyAnUnsetRemovesAnItem(t *testing.T) {
 	t.Parallel()
-	c := startConfigured(t, func(*testnode.Config) {})
+	c, login := startBehindProxy(t)
 	f := func(after string, want int) {
 		t.Helper()
-		q, _ := http.NewRequest("GET", "http://"+c.Client()+"/connect?user=ann", nil)
+		q, _ := http.NewRequest("GET", "http://"+c.Client()+"/connect?"+login, nil)
 		q.Header.Set("X-Forwarded-For", "192.0.2.1")
 		q.Close = true
 		r, err := http.DefaultClient.Do(q)

@@ -180,9 +180,19 @@ func TestClientCAFromTheKeepers(t *testing.T) {
 	c.Eventually("the node is ready", (*pushdapi.Stats).Ready)
 }
 
+// startBehindProxy is startConfigured for a node that takes forwarded addresses. It returns the query of a login.
+func startBehindProxy(t *testing.T) (c *configured, login string) {
+	secret, file := strings.Repeat("a", 32), filepath.Join(t.TempDir(), "secret")
+	if err := os.WriteFile(file, []byte(secret), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann", "exp": 4e9}).SignedString([]byte(secret))
+	return startConfigured(t, func(cfg *testnode.Config) { cfg.Auth, cfg.JWT.HS256SecretFile = "jwt", file }), "token=" + token
+}
+
 func TestLongListsFromTheKeepers(t *testing.T) {
 	t.Parallel()
-	c := startConfigured(t, func(*testnode.Config) {})
+	c, login := startBehindProxy(t)
 	var long strings.Builder
 	entries := testsize.Pick(50_000, 3000)
 	for i := range entries {
@@ -190,7 +200,7 @@ func TestLongListsFromTheKeepers(t *testing.T) {
 	}
 	f := func(address string, want int) {
 		t.Helper()
-		if got := c.status("user=ann", "X-Forwarded-For", address); got != want {
+		if got := c.status(login, "X-Forwarded-For", address); got != want {
 			t.Errorf("%s: status %d, want %d", address, got, want)
 		}
 	}

@@ -60,7 +60,7 @@ func (n *Node) Start(ctx context.Context) error {
 	}
 	n.log.Info("serving", "node", n.cfg.NodeName, "clients", n.ClientAddrs(), "private", n.ports.Private, "api", n.ports.API, "health", n.ports.Health,
 		"admin", n.cfg.AdminSocket, "loops", n.loops.Size, "conns_max", n.knobs.session.ConnsMax.Get(), "auth", n.cfg.Auth,
-		"keeper", n.keepers.String(), "shadow", n.cfg.Shadow)
+		"keeper", n.keepers.String(), "shadow", n.cfg.Shadow, "drill", n.cfg.Drill)
 	return nil
 }
 

@@ -37,8 +37,8 @@ node plain 17500
 node tls 17510 --listen-tls 127.0.0.1:17512 $tls --knob tls.own_records=on
 node library 17520 --listen-tls 127.0.0.1:17522 $tls --knob tls.own_records=off
 if command -v haproxy >/dev/null; then
-	node haproxy 17530 --listen-proxy 127.0.0.1:17533
-	sed "s| :443 | 127.0.0.1:17532 |; s| :8443 | 127.0.0.1:17534 |; s|/etc/haproxy/push.pem|$dir/push.pem|; s|127.0.0.1:7402 |127.0.0.1:17533 |" \
+	node haproxy 17530 # without tokens, a node does not take the PROXY protocol
+	sed "s| :443 | 127.0.0.1:17532 |; s| :8443 | 127.0.0.1:17534 |; s|/etc/haproxy/push.pem|$dir/push.pem|; s|127.0.0.1:7402 send-proxy[-v2]*|127.0.0.1:17530|" \
 		examples/haproxy.cfg >"$dir/haproxy.cfg"
 	haproxy -db -f "$dir/haproxy.cfg" &
 	pids="$pids $!" arms="$arms,$!"

@@ -27,7 +27,7 @@ func TestExperimentsOnAJoinedShadow(t *testing.T) {
 	gw.works("pushctl stats --node lab-1")
 	gw.run(`token=$(pushctl token --sub u-0 --key ~/.config/pushctl/fleet/client-tokens.key)
 		systemd-run pushctl listen --addr ws://127.0.0.1:7400 --token $token
-		systemd-run pushctl --node /run/pushd/admin.sock bench msggen --users 1 --rate 50/s`)
+		systemd-run pushctl --node /run/pushd/admin.sock bench msggen --test-fleet --users 1 --rate 50/s`)
 	gw.works("pushctl top --by out | grep u-0")
 
 	const nodes = " --from gw-1 --to lab-1 --sample 100% --report none"

@@ -1,6 +1,6 @@
 // Package access decides who may do what on a node's network listeners. The
 // bearer of a token gets a Grant, which goes with the request's context; without
-// one, as on the admin socket and on loopback, everything is allowed.
+// one, as on the admin socket, everything is allowed.
 package access
 
 import (

@@ -3,13 +3,16 @@ package access
 import (
 	"context"
 	"net"
+	"net/http"
+	"sync/atomic"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/localuser"
+	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
 )
 
-// Loopback is the ConnContext of a TCP listener that every local user can reach. All users may publish and read.
-// Only root and the node's own user may change the node; other users need the admin socket.
+// Loopback is the ConnContext of a TCP listener that every local user can reach. Only root and the node's own user
+// may change the node. Other users may publish and read, unless the handler is Book.LocalUsers.
 func Loopback(ctx context.Context, c net.Conn) context.Context {
 	p := &peer{conn: c}
 	return context.WithValue(ctx, grantKey{}, &Grant{holds: context.Background(), peer: p})
@@ -17,7 +20,8 @@ func Loopback(ctx context.Context, c net.Conn) context.Context {
 
 // peer is somebody at the other end of a connection on loopback.
 type peer struct {
-	conn net.Conn // this node's end
+	conn     net.Conn    // this node's end
+	admitted atomic.Bool // by LocalUsers, which asks the kernel only once
 }
 
 func (p *peer) need(role keeperapi.Role) error {
@@ -28,4 +32,30 @@ func (p *peer) need(role keeperapi.Role) error {
 		return refuse(CodeRole, "%s: use the node's admin socket, as pushctl does without --node", err)
 	}
 	return nil
+}
+
+// LocalUsers serves root and the node's own user on a Loopback listener, and requires a token of all other users.
+func (b *Book) LocalUsers(next http.Handler) http.Handler {
+	bearers := b.Bearers(next)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch err := From(r.Context()).peer.admit(); {
+		case err == nil:
+			next.ServeHTTP(w, r)
+		case keeperapi.BearerOf(r.Header) != "":
+			bearers.ServeHTTP(w, r)
+		default:
+			err = refuse(CodeToken, "%s: send \"Authorization: Bearer SECRET\" with a token from pushctl keeper tokens add", err)
+			Refuse(w, err)
+			traffic.From(r.Context()).Refused(traffic.NoToken, CodeToken, err.Error())
+		}
+	})
+}
+
+func (p *peer) admit() error {
+	if p.admitted.Load() {
+		return nil
+	}
+	err := localuser.CheckPrivileged(p.conn)
+	p.admitted.Store(err == nil)
+	return err
 }

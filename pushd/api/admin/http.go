@@ -96,11 +96,16 @@ func (a *API) Register(mux *http.ServeMux) {
 	mux.Handle("/", a.handle(nowhere))
 }
 
+// IsHealthPath reports whether a path is that of a health check or of the metrics, which need no credential.
+func IsHealthPath(path string) bool {
+	return path == "/healthz" || path == "/readyz" || path == "/metrics"
+}
+
 // RegisterHealth adds what balancers, kubelets and Prometheus ask, for all who
 // reach the mux.
 func (a *API) RegisterHealth(mux *http.ServeMux) {
 	for _, r := range a.routes() {
-		if r.path == "/healthz" || r.path == "/readyz" || r.path == "/metrics" {
+		if IsHealthPath(r.path) {
 			mux.Handle(r.method+" "+r.path, r.handler)
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/browser"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
+	"github.com/pushfleet/pushfleet/pushd/api/admin"
 	"github.com/pushfleet/pushfleet/pushd/api/private"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 )
@@ -24,13 +25,13 @@ type Handlers struct {
 	All    http.Handler // the server API, the admin API and the metrics
 	Health http.Handler
 	Signed func(http.Handler) http.Handler // adds the routes whose requests carry their own signature
-	Tokens *access.Book                    // for --api
+	Tokens *access.Book                    // nil unless Config.TakesTokens
 	TLS    *tls.Config                     // for --api, or nil
 }
 
 // Listen opens the listeners of cfg.
 func (p *Ports) Listen(cfg *config.Config, h Handlers) (err error) {
-	local := &http.Server{Handler: h.Signed(refuseBrowsers(h.All, cfg.Hosts...)), ConnContext: access.Loopback}
+	local := &http.Server{Handler: h.Signed(refuseBrowsers(h.private(cfg), cfg.Hosts...)), ConnContext: access.Loopback}
 	p.Private, err = p.ListenTCP(cfg.Private, "private", nil, local)
 	if err != nil {
 		return err
@@ -50,6 +51,22 @@ func (p *Ports) Listen(cfg *config.Config, h Handlers) (err error) {
 		}
 	}
 	return p.ListenUnix(cfg.AdminSocket, &http.Server{Handler: refuseBrowsers(h.All, browser.Any), ConnContext: access.Socket})
+}
+
+// private returns the handler of --private. Without authentication of clients, a local user could connect as any user
+// anyway.
+func (h Handlers) private(cfg *config.Config) http.Handler {
+	if cfg.Auth == config.AuthNone {
+		return h.All
+	}
+	guarded := h.Tokens.LocalUsers(h.All)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if admin.IsHealthPath(r.URL.Path) {
+			h.All.ServeHTTP(w, r)
+		} else {
+			guarded.ServeHTTP(w, r)
+		}
+	})
 }
 
 // refuseBrowsers serves programs that use one of the host names, and no web page.

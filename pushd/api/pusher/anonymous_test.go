@@ -12,6 +12,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
 // native connects a client of the native protocol.
@@ -102,7 +103,7 @@ func TestAnonymousClientReceivesOnlyPublicChannels(t *testing.T) {
 	}
 }
 
-func TestProxyWithoutAuthenticationIsAProblem(t *testing.T) {
+func TestProxyWithoutAuthenticationIsRefused(t *testing.T) {
 	r := start(t, shop, nil)
 	warns := func(s *pushdapi.Stats) bool {
 		return slices.ContainsFunc(s.Problems, func(p pushdapi.Problem) bool { return p.Code == "proxied_without_auth" })
@@ -111,7 +112,9 @@ func TestProxyWithoutAuthenticationIsAProblem(t *testing.T) {
 	if warns(r.Stats()) {
 		t.Error("a direct client causes the warning")
 	}
-	dial(t, ws.Dialer{Header: ws.HandshakeHeaderString("x-forwarded-for: 203.0.113.9\r\n")}, "ws://"+r.Client()+"/app/k?protocol=7")
+	for _, header := range wire.ProxyHeaders() {
+		dialHTTP(t, r.Client(), 0).exchange("GET /connect?user=eve&poll=1 HTTP/1.1\r\nHost: a\r\n"+strings.ToLower(header)+": 203.0.113.9\r\n\r\n", `403 {"code":"proxied"*`)
+	}
 	r.Eventually("the node warns", warns)
 }
 

@@ -109,7 +109,7 @@ func TestCertificatesFromTheKeepers(t *testing.T) {
 	}
 	var output strings.Builder
 	underTrafficOf(t, false, func(flags []string) *fleet {
-		b.joined = startJoined(t, append(flags, "--listen-tls", ":7443", "--require-config", "certificates"))
+		b.joined = startJoined(t, append(flags, "--listen-tls", ":7443", "--require-config", "certificates", "--knob", "conns.allow_plain=0.0.0.0/0"))
 		if s := b.nodes[0].stats(); s == nil || s.Ready() || !slices.ContainsFunc(s.Problems, func(p pushdapi.Problem) bool { return p.Code == pushdapi.ProblemConfigMissing }) {
 			t.Errorf("a node without its certificate: %+v", s)
 		}

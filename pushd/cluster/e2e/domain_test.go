@@ -101,7 +101,7 @@ func TestDomainCanBeGivenUp(t *testing.T) {
 
 	// The node's own version of the settings must follow the domains too.
 	j.do("", "config", "set", "settings", j.file(j.home+"/own.toml", "presence.groups = ['a']"), "--merge", "--on", "node=n1")
-	j.says("plain HTTP stays open", append([]string{"domain", "add", testacme.Domain, "--dry-run", "-o", "json"}, issuer...)...)
+	j.says("refuses new plain HTTP clients", append([]string{"domain", "add", testacme.Domain, "--dry-run", "-o", "json"}, issuer...)...)
 	j.refused("the change was undone", "", append([]string{"domain", "add", testacme.Mistyped}, issuer...)...)
 	plain()
 	j.do("", append([]string{"domain", "add", testacme.Domain}, issuer...)...)

@@ -3,14 +3,22 @@
 package e2e
 
 import (
+	"fmt"
+	"net"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+
+	"github.com/golang-jwt/jwt/v5"
 
 	"github.com/pushfleet/pushfleet/internal/identity"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 
@@ -175,7 +183,9 @@ func TestOnlyARestoreStopsTheOldFleet(t *testing.T) {
 	}
 
 	drill := restore("n2", "--drill")
-	j.says("restored copy of this fleet is running at "+j.lan.Addr("n2"), "status", "-o", "json")
+	if config := drill.read(drill.state + "/etc/pushd/pushd.toml"); !strings.Contains(config, "drill = true") {
+		t.Errorf("the node does not know of the drill:\n%s", config)
+	}
 	keeper := keeperapi.NewClient([]string{drill.state + "/run/keeper/keeper.sock"}, keeperapi.ClientOptions{})
 	defer keeper.Close()
 	hash := keeperapi.HashToken(strings.TrimSpace(old.read(old.identity("pushd").Path(identity.TokenFile))))
@@ -192,4 +202,62 @@ func TestOnlyARestoreStopsTheOldFleet(t *testing.T) {
 	j.boot(old, "n1")
 	testlan.Eventually(t, "the old node stops", func() bool { return old.proc.Logged("was replaced", "pushctl join") && !old.proc.Running() })
 	testlan.Eventually(t, "the restored fleet stores messages", func() bool { return stores(t, restored, "later") })
+}
+
+// TestDrillTouchesNothingOutsideItself restores a fleet with webhooks, a public URL and a domain, which all lead to one
+// server.
+func TestDrillTouchesNothingOutsideItself(t *testing.T) {
+	j := newJoined(t, nil)
+	defer j.endSuccessors("n1", "n2")
+	outside, err := net.Listen("tcp", "10.77.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var fromOriginal, fromDrill atomic.Int64
+	server := &http.Server{Handler: http.NotFoundHandler(), ConnState: func(c net.Conn, _ http.ConnState) {
+		if strings.HasPrefix(c.RemoteAddr().String(), j.lan.Addr("n2")+":") {
+			fromDrill.Add(1)
+		} else {
+			fromOriginal.Add(1)
+		}
+	}}
+	go server.Serve(outside)
+	defer server.Close()
+	url := "http://" + outside.Addr().String()
+
+	old := j.setUp("n1", "init")
+	testlan.Eventually(t, "n1 stores messages", func() bool { return stores(t, old, "kept") })
+	j.says("n1", "nodes")
+	j.do("", "config", "set", "webhook", j.file(j.home+"/webhook", fmt.Sprintf("url = %q\nsecrets = ['whsec_%s']", url, strings.Repeat("abcd", 10))))
+	j.do("", "config", "set", "pusher", j.file(j.home+"/pusher", fmt.Sprintf("[shop]\nid = '1'\nkey = 'k'\nsecrets = [%q]\nwebhook_url = %q", strings.Repeat("s", 40), url)))
+	j.do("", "knob", "set", "check.urls", url)
+	j.do("", "knob", "set", "check.interval", "1s")
+	j.do("", "config", "set", "acme", j.file(j.home+"/acme", fmt.Sprintf("domains = ['push.test']\ndirectory = 'https://%s/dir'", outside.Addr())))
+	j.do("", "config", "set", "settings", j.file(j.home+"/settings", "listen_tls = [':443']"))
+	j.do("n1", "backup", "--root", old.state)
+	files, _ := filepath.Glob(old.state + "/var/backups/pushfleet/*")
+
+	other, root := *j, j.home+"/n2"
+	other.config = "n2-contexts"
+	args := []string{"init", "--name", "n1", "--root", root, "--restore", files[0], "--passphrase-file", old.state + "/etc/pushd/backup-passphrase"}
+	other.refused("start these programs", "n2", append(args, "--drill")...)
+	drill := other.bootRoot("n2", root)
+	other.says("n1", "--keeper", root+"/run/keeper/keeper.sock", "nodes")
+	other.do("n2", args...)
+	other.refused("runs a drill", "n2", args...)
+
+	token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann", "exp": 4e9}).SignedString(j.key)
+	if err := exec.Command("curl", "-sf", "--noproxy", "*", "http://"+drill.addr+"/connect?poll=1&token="+token).Run(); err != nil {
+		t.Fatal("the drill serves no client: ", err)
+	}
+	// The original's checks are the clock: restored keepers would look for the old hosts every 3 s.
+	before := fromOriginal.Load()
+	testlan.Eventually(t, "the original makes five checks", func() bool { return fromOriginal.Load() >= before+5*3 })
+	s := drill.stats()
+	if s == nil || s.Events != nil || slices.ContainsFunc(s.Apps, func(a pushdapi.App) bool { return a.Events != nil }) || fromDrill.Load() > 0 {
+		t.Errorf("the drill has a back end, or has connected to the outside %d times: %+v", fromDrill.Load(), s)
+	}
+	if out, _ := j.try("", "status", "-o", "json"); strings.Contains(out, "second_fleet") {
+		t.Errorf("the original has noticed the drill: %s", out)
+	}
 }

@@ -81,7 +81,7 @@ func TestStatusDrill(t *testing.T) {
 		dirs[n.id] = t.TempDir()
 		clients := ca.Issue(dirs[n.id], host)
 		n.args = append(n.args, "--api", host+":7403", "--api-tls-cert", api.Cert, "--api-tls-key", api.Key,
-			"--listen-tls", host+":7443", "--tls-cert", clients.Cert, "--tls-key", clients.Key)
+			"--listen-tls", host+":7443", "--tls-cert", clients.Cert, "--tls-key", clients.Key, "--knob", "conns.allow_plain=0.0.0.0/0")
 	}, "--inbox", "3", "--knob", "inbox.bytes_max=64MB")
 	n1, n2, n3 := f.nodes[0], f.nodes[1], f.nodes[2]
 	roots := filepath.Join(home, "roots.pem")

@@ -42,6 +42,9 @@ func (a *API) URL() string {
 	return "http://" + addr
 }
 
+// TakesTokens reports whether a listener accepts API tokens.
+func (c *Config) TakesTokens() bool { return c.API.On() || c.API.OnClientPort || c.Auth != AuthNone }
+
 // TokensPath is the file of the tokens that open the API: what the keepers said
 // last, or what people write.
 func (c *Config) TokensPath() string {
@@ -66,7 +69,7 @@ func apiKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.API.Key })},
 		{Name: "api.tokens_file", Flag: "api-tokens-file", Group: groupAPI, Arg: "FILE", Help: `file of API tokens for a node that runs with "--keeper off", reloaded when it changes. Nodes that have keepers get their tokens from the keepers`,
 			Value: settings.Text(func(c *Config) *string { return &c.API.TokensFile })},
-		{Name: "api.on_client_port", Flag: "api-on-client-port", Group: groupAPI, Help: "also serve the API for back ends on the client addresses. Every request needs an API token or a Pusher signature, except GET /, /up and /ready. Routes for operators are not served there. Without TLS, use it only on a private network or behind a proxy",
+		{Name: "api.on_client_port", Flag: "api-on-client-port", Group: groupAPI, Help: "also serve the API for back ends on the client addresses. Every request needs an API token or a Pusher signature, except GET /, /up and /ready. Routes for operators are not served there. Without TLS, API tokens are accepted only from this machine, --proxy-trusted and the knob conns.allow_plain",
 			Value: settings.Toggle(func(c *Config) *bool { return &c.API.OnClientPort })},
 		{Name: "health", Flag: "health", Group: groupAPI, Arg: "IP:PORT", Help: "address for /healthz, /readyz and /metrics, without authentication; off by default",
 			Value: settings.Addr(func(c *Config) *string { return &c.Health })},
@@ -81,10 +84,10 @@ func (c *Config) checkAPI(add settings.Adder, ports *settings.Ports, readFile fu
 	}
 	a := &c.API
 	if !a.On() {
-		if a.OnClientPort && a.TokensFile != "" { // Pusher's signatures need no file
+		if c.TakesTokens() && a.TokensFile != "" { // Pusher's signatures and privileged local users need no file
 			c.checkTokens(add, readFile)
 		}
-		if a.Advertise+a.Cert+a.Key != "" || a.TokensFile != "" && !a.OnClientPort {
+		if a.Advertise+a.Cert+a.Key != "" || a.TokensFile != "" && !c.TakesTokens() {
 			add("api.listen", "the other API settings have no effect without an address: add --api IP:PORT")
 		}
 		return

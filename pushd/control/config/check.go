@@ -15,7 +15,7 @@ import (
 
 const (
 	loopsMax     = 256 // push.LoopMax + 1, the loop part of a handle
-	publicAdvice = "set --auth jwt with a key (pushd --help), or listen on 127.0.0.1 behind a proxy that authenticates clients"
+	publicAdvice = "set --auth jwt with a key (pushd --help), or listen on 127.0.0.1 without a proxy"
 )
 
 // Check returns everything that is wrong with the configuration. It reads the
@@ -43,12 +43,13 @@ func (c *Config) checkAddresses(add settings.Adder, ports *settings.Ports) {
 		add("listen", "there is no client address: add --listen 127.0.0.1:7400")
 	}
 	for _, l := range []struct {
-		key  string
-		list []string
-	}{{"listen", c.Listen}, {"listen_proxy", c.ListenProxy}, {"listen_tls", c.ListenTLS}, {"listen_proxy_tls", c.ListenBoth}} {
+		key   string
+		list  []string
+		proxy bool
+	}{{"listen", c.Listen, false}, {"listen_proxy", c.ListenProxy, true}, {"listen_tls", c.ListenTLS, false}, {"listen_proxy_tls", c.ListenBoth, true}} {
 		for _, text := range l.list {
 			if a, ok := ports.Take(l.key, text); ok {
-				if err := c.CheckClients(a); err != nil {
+				if err := c.CheckClients(a, l.proxy); err != nil {
 					add(l.key, "%s", err)
 				}
 			}
@@ -63,16 +64,16 @@ func (c *Config) checkAddresses(add settings.Adder, ports *settings.Ports) {
 		add("advertise", "too many addresses (%d): the limit is %d", len(c.Advertise), dispatch.URLsMax)
 	}
 	if a, ok := ports.Take("private", c.Private); ok && !a.Addr().IsLoopback() {
-		add("private", "%s can be reached from other machines, and this API has no authentication: keep it on 127.0.0.1 and reach it with ssh -L or through a proxy that authenticates", c.Private)
+		add("private", "%s can be reached from other machines, and this API has no encryption and trusts local users: keep it on 127.0.0.1, and use --api or ssh -L", c.Private)
 	}
 	if len(c.ListenProxy)+len(c.ListenBoth) > 0 && len(c.ProxyTrusted) == 0 {
 		add("proxy_trusted", "no proxy is trusted, so listen_proxy and listen_proxy_tls would refuse every connection: add the proxy's address")
 	}
 }
 
-// CheckClients refuses a client address that anybody could reach as anybody.
-func (c *Config) CheckClients(a netip.AddrPort) error {
-	if c.Auth != AuthNone || a.Addr().IsLoopback() {
+// CheckClients refuses a client address that anybody could reach as anybody. proxy says that it expects the PROXY protocol.
+func (c *Config) CheckClients(a netip.AddrPort, proxy bool) error {
+	if c.Auth != AuthNone || a.Addr().IsLoopback() && !proxy {
 		return nil
 	}
 	return fmt.Errorf("%s can be reached from other machines while auth is none, so anyone could connect as any user: %s", a, publicAdvice)

@@ -59,6 +59,8 @@ type Config struct {
 	// Shadow makes the node take the clients of a tee only. It must not follow
 	// the keepers of a fleet.
 	Shadow bool
+	// Drill keeps a node with a restored configuration from using the webhooks and public URLs of the original fleet.
+	Drill bool
 
 	Auth string // AuthNone, AuthJWT, AuthCert or AuthPusher
 	JWT  JWT

@@ -29,8 +29,8 @@ func (c *Config) listenerCutOffs(next *Config) (all []string) {
 			all = append(all, fmt.Sprintf("%s closes on %s (%s); clients cannot connect there", l.kind, closed, l.key))
 		}
 	}
-	if !c.ServesPlaintext() && next.ServesPlaintext() {
-		opened := notServedBy(slices.Concat(next.Listen, next.ListenProxy), slices.Concat(c.Listen, c.ListenProxy))
+	if !next.TLSOn() && next.ServesPlaintext() && (c.TLSOn() || !c.ServesPlaintext()) {
+		opened := strings.Join(slices.Concat(next.Listen, next.ListenProxy), ", ")
 		all = append(all, fmt.Sprintf("plain HTTP opens to other machines on %s (listen, listen_proxy); tokens and messages are not encrypted there", opened))
 	}
 	return all

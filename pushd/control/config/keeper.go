@@ -141,6 +141,9 @@ const labelsMax = 32
 func (c *Config) checkKeeper(add settings.Adder, ports *settings.Ports, readFile func(string) ([]byte, error)) {
 	k := &c.Keeper
 	checkLabels(add, k.Labels)
+	if c.Drill && c.Fleet.NATS != "" {
+		add("drill", "a drill would change the store on that NATS, which the original fleet uses: remove --nats")
+	}
 	if c.Shadow && c.Fleet.NATS != "" {
 		add("shadow", "a shadow would write mirrored messages into the store on that NATS, where real users get them: remove --nats; --inbox 1 gives the shadow its own store")
 	}

@@ -70,7 +70,7 @@ func clientKeys() []key {
 
 func nodeKeys() []key {
 	return []key{
-		{Name: "private", Flag: "private", Group: groupNode, Arg: "IP:PORT", Help: "loopback address that serves the server API, health checks, /metrics and pprof",
+		{Name: "private", Flag: "private", Group: groupNode, Arg: "IP:PORT", Help: "loopback address that serves the server API, health checks, /metrics and pprof. Unless --auth is none, the API needs root, the node's user or a token",
 			Value: settings.Addr(func(c *Config) *string { return &c.Private })},
 		{Name: "admin_socket", Flag: "admin-socket", Group: groupNode, Arg: "PATH", Help: "unix socket for pushctl",
 			Value: settings.Text(func(c *Config) *string { return &c.AdminSocket })},
@@ -88,6 +88,8 @@ func nodeKeys() []key {
 			Value: settings.Toggle(func(c *Config) *bool { return &c.UnshareFiles })},
 		{Name: "shadow", Flag: "shadow", Group: groupNode, Arg: "", Help: "accept only mirrored traffic (pushctl tee); do not join a fleet or send anything to other systems",
 			Value: settings.Toggle(func(c *Config) *bool { return &c.Shadow })},
+		{Name: "drill", Flag: "drill", Group: groupNode, Arg: "", Help: "send no webhooks and test no public URLs, because the node tests a backup (pushctl init --restore --drill)",
+			Value: settings.Toggle(func(c *Config) *bool { return &c.Drill })},
 	}
 }
 

@@ -48,8 +48,8 @@ func (s *Settings) Warnings(items *distributed.Items, values map[string]string) 
 	if newSettings {
 		all = append(s.c.Node.CutOffs(&next), next.Overridden(items.Settings.Get(), text)...)
 	}
-	if firstDomain && next.ServesPlaintext() {
-		all = append(all, `plain HTTP stays open to other machines: when all clients use HTTPS, set listen = ["`+configitem.LoopbackClients+`"] with pushctl config set settings --merge`)
+	if (firstDomain || next.TLSOn() && !s.c.Node.TLSOn()) && next.ServesPlaintext() {
+		all = append(all, "once the node has a certificate, it refuses new plain HTTP clients from other machines: list a proxy in proxy_trusted, and clients that still need plain HTTP in the knob conns.allow_plain")
 	}
 	return all
 }

@@ -103,7 +103,7 @@ func (s *Set) reserve(l *reactor.Listener, unavailable func(netip.AddrPort)) err
 	}
 	s.reserved = append(s.reserved, release)
 	if l.Inherited > 0 { // the address was not in the configuration when that was checked
-		if err := s.cfg.CheckClients(l.Addr); err != nil {
+		if err := s.cfg.CheckClients(l.Addr, l.Proxy); err != nil {
 			return err
 		}
 	}

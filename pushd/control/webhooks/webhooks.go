@@ -12,17 +12,17 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 )
 
-// Targets gives the feeds their back ends. A shadow has none, because it lets nothing out.
+// Targets gives the feeds their back ends. A shadow and a drill have none, because they let nothing out.
 type Targets struct {
 	feeds  *events.Feeds
-	shadow bool
+	silent bool
 	own    map[string]events.Target // of the node's own configuration, by application
 }
 
 // Open gives the feeds the back ends of the node's own configuration.
 func Open(cfg *config.Config, feeds *events.Feeds) (*Targets, error) {
-	t := &Targets{feeds: feeds, shadow: cfg.Shadow, own: map[string]events.Target{}}
-	if t.shadow {
+	t := &Targets{feeds: feeds, silent: cfg.Shadow || cfg.Drill, own: map[string]events.Target{}}
+	if t.silent {
 		return t, nil
 	}
 	for app, c := range cfg.BackEnds() {
@@ -38,7 +38,7 @@ func Open(cfg *config.Config, feeds *events.Feeds) (*Targets, error) {
 
 // Apply adds the back ends of the items, which take precedence.
 func (t *Targets) Apply(items *distributed.Items) {
-	if t.shadow {
+	if t.silent {
 		return
 	}
 	targets := maps.Clone(t.own)

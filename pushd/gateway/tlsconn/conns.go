@@ -138,6 +138,9 @@ type certified struct {
 	err error
 }
 
+// HasCertificate reports whether the node can serve clients over TLS.
+func (t *Conns) HasCertificate() bool { return t != nil && len(t.Server.certificates()) > 0 }
+
 // Identity is whom a client's certificate names; ok is false without one.
 func (t *Conns) Identity(slot uint32) (id auth.Identity, ok bool, err error) {
 	if t == nil {

@@ -16,6 +16,7 @@ import (
 type Knobs struct {
 	ConnsMax                                   *knob.Int
 	AddressMax                                 *knob.Int
+	AllowPlain                                 *knob.List[netip.Prefix]
 	Allow, Deny                                *knob.List[netip.Prefix]
 	HandshakeTimeout                           *knob.Duration
 	HandshakesMax                              *knob.Int
@@ -47,6 +48,8 @@ func NewKnobs(r *knob.Registry, fdMax int64) Knobs {
 			Help: `Maximum number of connections per client address or IPv6 /64 network. Only connections opened after this limit was set are counted. Connections over the limit are refused with HTTP status 429 and the reason "address". The addresses of trusted proxies (--proxy-trusted) are exempt. A value of 0 means no limit.`}, 0, 0, 1<<24),
 		Allow: knob.NewWordList(r, knob.Spec{Name: "conns.allow", Risk: knob.High,
 			Help: `If this list is not empty, only clients from these addresses and networks are accepted. Other clients are treated as if they were listed in "conns.deny".`}, "NETWORK", netlist.ParseNetwork),
+		AllowPlain: knob.NewWordList(r, knob.Spec{Name: "conns.allow_plain", Risk: knob.High, Acts: knob.NewConns,
+			Help: `Addresses and networks that may use the client listeners without TLS although the node has a certificate, and that may send API tokens there. Loopback and the trusted proxies (--proxy-trusted) always may. Others are refused with HTTP status 403 and the code "tls_required".`}, "NETWORK", netlist.ParseNetwork),
 		Deny: knob.NewWordList(r, knob.Spec{Name: "conns.deny", Risk: knob.High,
 			Help: `Clients from these addresses and networks are refused with HTTP status 403 and the reason "denied". Their open connections are closed within one heartbeat interval. The addresses of trusted proxies (--proxy-trusted) are exempt.`}, "NETWORK", netlist.ParseNetwork),
 		HandshakeTimeout: r.Duration(knob.Spec{Name: "handshake.timeout", Risk: knob.Medium, Acts: knob.NewConns,

@@ -53,7 +53,7 @@ type Shared struct {
 func NewShared(core Core) *Shared {
 	return &Shared{
 		Core:     core,
-		Networks: Networks{allowKnob: core.Knobs.Allow, denyKnob: core.Knobs.Deny},
+		Networks: Networks{allowKnob: core.Knobs.Allow, denyKnob: core.Knobs.Deny, plainKnob: core.Knobs.AllowPlain},
 		Access:   Access{publicGroups: core.Knobs.PublicGroups},
 	}
 }
@@ -85,7 +85,9 @@ type Logins struct {
 	Shadow       bool // only the clients of a tee are admitted
 	// MirroredTokens is set on a shadow without authentication, which verifies tokens only for their cost.
 	MirroredTokens *auth.JWT
-	// ProxiedAt is when the last client came through a proxy while Access.Verifier is nil, in ns of Clock; 0 for never.
+	// DirectOnly refuses requests with the headers of a proxy, because the node does not authenticate its clients.
+	DirectOnly bool
+	// ProxiedAt is when DirectOnly last refused a client, in ns of Clock; 0 for never.
 	ProxiedAt atomic.Int64
 }
 

@@ -3,6 +3,7 @@ package handshake
 import (
 	"bytes"
 	"net/http"
+	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
@@ -23,6 +24,10 @@ func (h *Handshakes) relayRequest(slot uint32, r *wire.Request, head, input []by
 	switch {
 	case h.networks.Denied(h.conns.PeerOf(c).Addr()):
 		h.reject(slot, push.CloseDenied, deniedAddress, r)
+	case strings.HasPrefix(r.RefusedPath, "/v1/") && h.exposed(slot, c):
+		h.reject(slot, push.CloseAuth, plainToken, r)
+	case strings.Contains(r.RefusedPath, "/apps/") && h.needsTLS(slot, c): // a signature reveals no secret
+		h.reject(slot, push.CloseAuth, plainClient, r)
 	case h.crowded(slot, r):
 	default:
 		begun := h.relay.Begin(slot, c, bytes.TrimPrefix(input, []byte("\r\n")))

@@ -124,9 +124,6 @@ func (h *Handshakes) Timeout(slot uint32, c *conn.Conn) {
 
 // screen makes the checks that need no identity, and then authenticates the request.
 func (h *Handshakes) screen(slot uint32, c *conn.Conn, r *wire.Request, head []byte) loginState {
-	if h.access.Verifier == nil && wire.Proxied(head) {
-		h.logins.ProxiedAt.Store(h.loop.Now())
-	}
 	h.conns.SetBackEnd(c, false)
 	h.forwarded(slot, head)
 	h.countCORS(slot, r)
@@ -141,6 +138,11 @@ func (h *Handshakes) screen(slot uint32, c *conn.Conn, r *wire.Request, head []b
 		h.full(slot, r)
 	case h.networks.Denied(h.conns.PeerOf(c).Addr()):
 		h.reject(slot, push.CloseDenied, deniedAddress, r)
+	case h.logins.DirectOnly && wire.Proxied(head):
+		h.logins.ProxiedAt.Store(h.loop.Now())
+		h.reject(slot, push.CloseAuth, proxiedWithoutAuth, r)
+	case !h.logins.Shadow && h.needsTLS(slot, c):
+		h.reject(slot, push.CloseAuth, plainClient, r)
 	case h.crowded(slot, r):
 	case h.logins.Shadow && !r.Tee:
 		h.reject(slot, push.CloseShadow, shadowOnly, r)

@@ -203,9 +203,6 @@ func (h *Handshakes) Proxied(slot uint32, b []byte) (n int) {
 	if n == 0 {
 		return 0
 	}
-	if h.access.Verifier == nil && !c.Is(conn.FlagListenerCheck) {
-		h.logins.ProxiedAt.Store(h.loop.Now())
-	}
 	if src.IsValid() {
 		h.conns.SetPeer(slot, c, netip.AddrPortFrom(src.Addr(), max(1, src.Port()))) // for port 0 see forwarded
 	}
