@@ -1,6 +1,7 @@
 package push
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"unicode/utf8"
@@ -78,6 +79,28 @@ func Matches(pattern, name string) bool {
 	start, open := strings.CutSuffix(pattern, "*")
 	return pattern == name || open && strings.HasPrefix(name, start)
 }
+
+// ParsePattern returns a text that is valid for Matches, or an error that continues a sentence about the text.
+func ParsePattern(text string) (string, error) {
+	if !GoodName(text, GroupIDMax) || strings.Contains(strings.TrimSuffix(text, "*"), "*") {
+		return "", errors.New("is neither a group name nor a prefix followed by one *")
+	}
+	return text, nil
+}
+
+// LooksLikePattern reports whether a text ends with a star, or has one between colons, as in "shop:*" or "*:doc:7".
+// No user or group may have such a name, because its author means many names.
+func LooksLikePattern[T string | []byte](name T) bool {
+	for i := range len(name) {
+		if name[i] == '*' && (i == len(name)-1 || name[i+1] == ':' && (i == 0 || name[i-1] == ':')) {
+			return true
+		}
+	}
+	return false
+}
+
+// NoPattern is the end of an error message about a name for which LooksLikePattern is true.
+const NoPattern = "looks like a pattern, but must name one user or group: a name cannot end with * or have * between colons"
 
 // Policy is what a full queue does with one more message.
 type Policy uint8

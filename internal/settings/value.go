@@ -18,6 +18,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/netlist"
 	"github.com/pushfleet/pushfleet/internal/origin"
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/quantity"
 	"github.com/pushfleet/pushfleet/internal/textlist"
 )
@@ -207,6 +208,16 @@ func Prefixes[C any](field func(*C) *[]netip.Prefix) Value[C] {
 // Origins is any number of origins of web pages, as browsers write them, or *.
 func Origins[C any](field func(*C) *[]string) Value[C] {
 	return many(field, origin.Parse, func(s string) string { return s })
+}
+
+// Patterns is any number of group names and prefixes, such as room:*.
+func Patterns[C any](field func(*C) *[]string) Value[C] {
+	return many(field, func(s string) (string, error) {
+		if _, err := push.ParsePattern(s); err != nil {
+			return "", fmt.Errorf("%q %w, such as room:*", s, err)
+		}
+		return s, nil
+	}, func(s string) string { return s })
 }
 
 func parsePrefix(s string) (netip.Prefix, error) {

@@ -144,6 +144,12 @@ func (t *route) allowed(w http.ResponseWriter, r *http.Request, n names) {
 		refuse(w, http.StatusBadRequest, "bad_field", fmt.Sprintf("group and user names must have 1 to %d bytes of UTF-8 without control characters", push.GroupIDMax))
 		return
 	}
+	for _, name := range []string{n.group, n.user} {
+		if push.LooksLikePattern(name) {
+			refuse(w, http.StatusBadRequest, "bad_field", fmt.Sprintf("%.60q %s", name, push.NoPattern))
+			return
+		}
+	}
 	if name := targetIn(r.URL); name != "" && t.call == keeperapi.CallBroadcast && t.method == http.MethodPost {
 		refuse(w, http.StatusBadRequest, "bad_target", "the query has "+name+", but the target must be in the request body: move it there")
 		return

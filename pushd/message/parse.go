@@ -90,13 +90,13 @@ func (m *Message) field(sc *scanner, raw []byte) error {
 		m.Data, m.breaks = sc.b[start:sc.i], sc.breaks
 		return nil
 	case "user":
-		return m.noteBlank("user", m.str(sc, "user", push.UserIDMax, &m.User))
+		return m.noteBlank("user", m.name(sc, "user", push.UserIDMax, &m.User))
 	case "users":
 		return m.noteBlank("users", m.names(sc, "users", "a user", push.UserIDMax, &m.Users))
 	case "groups":
 		return m.noteBlank("groups", m.names(sc, "groups", "a group", push.GroupIDMax, &m.Groups))
 	case "group":
-		return m.noteBlank("group", m.str(sc, "group", push.GroupIDMax, &m.Group))
+		return m.noteBlank("group", m.name(sc, "group", push.GroupIDMax, &m.Group))
 	case "id":
 		return m.str(sc, "id", push.IDMax, &m.ID)
 	case "key":
@@ -144,6 +144,15 @@ func (m *Message) str(sc *scanner, field string, max int, to *Text) error {
 	return BadField("%s must be a string", field)
 }
 
+// name is str for the name of a user or group.
+func (m *Message) name(sc *scanner, field string, max int, to *Text) error {
+	err := m.str(sc, field, max, to)
+	if err == nil && push.LooksLikePattern(to.Val) {
+		return BadField("%s %.60q %s", field, to.Val, push.NoPattern)
+	}
+	return err
+}
+
 // names reads an array of names. one is what an error calls an element.
 func (m *Message) names(sc *scanner, field, one string, max int, to *[]Text) error {
 	*to = (*to)[:0]
@@ -164,7 +173,7 @@ func (m *Message) names(sc *scanner, field, one string, max int, to *[]Text) err
 			return BadField("%s must be an array of strings", field)
 		}
 		var t Text
-		if err := m.str(sc, one, max, &t); err != nil {
+		if err := m.name(sc, one, max, &t); err != nil {
 			return err
 		}
 		*to = append(*to, t)

@@ -23,6 +23,9 @@ func (a *API) erase(w http.ResponseWriter, r *http.Request) error {
 	if order.User == "" || len(order.User) > push.IDMax || order.User[0] == 0 {
 		return badBody("user must be a name of 1 to %d bytes", push.IDMax)
 	}
+	if push.LooksLikePattern(order.User) {
+		return badBody("%.60q %s", order.User, push.NoPattern)
+	}
 	if err := a.erasures.enter(0); err != nil {
 		return err
 	}

@@ -42,7 +42,7 @@ func clientKeys() []key {
 		{Name: "cors.allow_origins", Flag: "cors-allow-origins", Group: groupClients, Arg: "ORIGIN", Help: `origins of web pages that may use SSE, streams and long polling. With "--auth none", web pages from other origins cannot connect at all. "https://*.shop.example" allows subdomains, and "*" every origin; repeatable`,
 			Value: settings.Origins(func(c *Config) *[]string { return &c.CORSOrigins })},
 		{Name: "presence.groups", Flag: "presence-groups", Group: groupClients, Arg: "GROUP", Help: `groups whose members are notified when a user joins or leaves. Give a name, or a prefix such as "room:*"; repeatable`,
-			Value: settings.List(func(c *Config) *[]string { return &c.Presence })},
+			Value: settings.Patterns(func(c *Config) *[]string { return &c.Presence })},
 		{Name: "auth.mode", Flag: "auth", Group: groupAuth, Arg: "none|jwt|cert|pusher", Help: "client authentication: none (loopback only), a JSON Web Token, a TLS client certificate, or only the Pusher protocol with its own signatures",
 			Value: settings.Choice(func(c *Config) *string { return &c.Auth }, AuthNone, AuthJWT, AuthCert, AuthPusher)},
 		{Name: "auth.jwt.keys", Flag: "auth-jwt-keys", Group: groupAuth, Arg: "FILE|URL", Help: "public keys for verifying tokens. Give a file or https:// URL with a JSON Web Key Set or a map of certificates. You can also give an OpenID provider's https://…/.well-known/openid-configuration URL, or a file of PEM keys or certificates",

@@ -80,6 +80,9 @@ func Open(users, groups []string) (Identity, error) {
 			return Identity{}, refuse(CodeClaims, fmt.Sprintf("each %s must have 1 to %d bytes without control characters, and at most %d are allowed", l.what, l.bytesMax, l.count))
 		}
 	}
+	if slices.ContainsFunc(slices.Concat(users, groups), push.LooksLikePattern[string]) {
+		return Identity{}, refuse(CodeClaims, "a name "+push.NoPattern)
+	}
 	// pushctl check names its own user on a node without authentication.
 	if slices.ContainsFunc(users, func(user string) bool { return isReserved(user) && !checkUserForm.MatchString(user) }) {
 		return Identity{}, refuse(CodeClaims, "the user "+whyReserved)
@@ -228,6 +231,11 @@ func (v *JWT) identity(m map[string]any) (Identity, error) {
 	if isReserved(sub) || slices.ContainsFunc(id.Logins, isReserved) {
 		c.refuse("user", whyReserved)
 	}
+	c.noPatterns("sub", sub)
+	c.noPatterns("groups", id.Groups...)
+	c.noPatterns("logins", id.Logins...)
+	c.onlyPrefixes("binds", id.Binds)
+	c.onlyPrefixes("publishes", id.Publishes)
 	if c.err != nil {
 		return Identity{}, c.err
 	}
@@ -268,6 +276,20 @@ type claims struct {
 func (c *claims) refuse(name, why string) {
 	if c.err == nil {
 		c.err = refuse(CodeClaims, "the token's "+name+" "+why)
+	}
+}
+
+// noPatterns refuses a claim whose names look like patterns.
+func (c *claims) noPatterns(claim string, names ...string) {
+	if slices.ContainsFunc(names, push.LooksLikePattern[string]) {
+		c.refuse(claim, push.NoPattern)
+	}
+}
+
+// onlyPrefixes refuses a claim with a pattern that is more than a prefix.
+func (c *claims) onlyPrefixes(claim string, patterns []string) {
+	if slices.ContainsFunc(patterns, func(p string) bool { return push.LooksLikePattern(strings.TrimSuffix(p, "*")) }) {
+		c.refuse(claim, "has a pattern that is not a prefix: a * can stand only at the end, as in room:*")
 	}
 }
 

@@ -183,6 +183,13 @@ func TestVerifyRefuses(t *testing.T) {
 	f(jwt.MapClaims{"groups": "g"}, CodeClaims)
 	f(jwt.MapClaims{"groups": []any{7}}, CodeClaims)
 	f(jwt.MapClaims{"logins": []string{strings.Repeat("x", 256)}}, CodeClaims)
+	f(jwt.MapClaims{"logins": []string{"u-2", "*"}}, CodeClaims) // only alone is it a wildcard
+	f(jwt.MapClaims{"logins": []string{"acme:*"}}, CodeClaims)
+	f(jwt.MapClaims{"sub": "acme:*"}, CodeClaims)
+	f(jwt.MapClaims{"groups": []string{"room:*"}}, CodeClaims)
+	f(jwt.MapClaims{"binds": []string{"*:doc:*"}}, CodeClaims)
+	f(jwt.MapClaims{"publishes": []string{"acme:*:chat"}}, CodeClaims)
+	f(jwt.MapClaims{"binds": []string{"*", "room:*", "a*b"}, "groups": []string{"a*b"}}, "")
 	f(jwt.MapClaims{"binds": "g"}, CodeClaims)
 	f(jwt.MapClaims{"binds": []string{"a\nb"}}, CodeClaims)
 }
@@ -260,7 +267,6 @@ func TestMayLogin(t *testing.T) {
 	f([]string{"u-2"}, "u-2", true)
 	f([]string{"u-2"}, "u-3", false)
 	f([]string{"*"}, "u-3", true)
-	f([]string{"u-2", "*"}, "u-3", false) // only alone is it a wildcard
 }
 
 func TestMayBind(t *testing.T) {

@@ -29,6 +29,9 @@ func Certified(c *x509.Certificate) (Identity, error) {
 	if !push.GoodName(name, push.UserIDMax) {
 		return Identity{}, refuse(CodeCertificate, "the certificate does not name a valid user: give it a common name")
 	}
+	if push.LooksLikePattern(name) {
+		return Identity{}, refuse(CodeCertificate, "the certificate's user "+push.NoPattern)
+	}
 	if isReserved(name) {
 		return Identity{}, refuse(CodeCertificate, "the certificate's user "+whyReserved)
 	}

@@ -56,6 +56,7 @@ func (c *claims) name(name string, bytesMax int, need bool) string {
 	if (need || c.all[name] != nil) && !push.GoodName(text, bytesMax) {
 		c.refuse(name, fmt.Sprintf("must be a string of 1 to %d bytes without control characters", bytesMax))
 	}
+	c.noPatterns(name, text)
 	return text
 }
 
