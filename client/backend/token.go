@@ -46,7 +46,7 @@ func SignToken(secret []byte, c Claims) (string, error) {
 		Sub string `json:"sub"`
 		common
 		Groups    []string `json:"groups,omitempty"`
-		Binds     []string `json:"binds"` // never absent, which could allow every group
+		Binds     []string `json:"binds"` // never absent, which allows every group where groups.open is on
 		Logins    []string `json:"logins,omitempty"`
 		Publishes []string `json:"publishes,omitempty"`
 		SID       string   `json:"sid,omitempty"`

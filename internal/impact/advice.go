@@ -57,7 +57,7 @@ var advice = map[string]string{
 	"max_conns":                 "the node is full: raise conns.max or add a node",
 	"denied":                    "an address list keeps them out: check the knobs conns.deny and conns.allow, and pushctl config get deny",
 	"barred":                    "a back end has banned these users: check its bans",
-	"subscribe forbidden":       "the tokens do not allow these groups: check the binds claim and groups.open",
+	"subscribe forbidden":       "the tokens do not allow these groups: check the binds claim, and groups.public for public channels",
 	"command forbidden":         "the tokens do not allow this command: check their claims",
 	"group":                     "a limit or a ban keeps the clients out of the group: check conn.groups_max and the groups.* knobs",
 	"command rate":              "clients publish too fast: check client_publish.rate_max",

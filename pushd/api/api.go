@@ -3,6 +3,7 @@
 package api
 
 import (
+	"context"
 	"sync"
 
 	"github.com/pushfleet/pushfleet/pushd/broker"
@@ -19,6 +20,9 @@ type Server struct {
 	Dropped  func() []string      // former nodes that may still have clients; set with Others
 	Jobs     *jobs.Jobs           // set if the broker has a store
 	Dispatch *dispatch.Dispatcher // nil if no node is named to clients
+	// SetMember records in the store that a back end has added a user to a group, or removed them. It is nil if clients
+	// do not authenticate.
+	SetMember func(ctx context.Context, user, group string, in bool) error
 	// OnRefusal is told for which application and which users a refused message was meant. It may be nil.
 	OnRefusal func(token, app string, users []string)
 

@@ -19,7 +19,7 @@ import (
 // move adds a user to a group on all nodes, or removes them.
 func (p *Server) move(w http.ResponseWriter, r *http.Request, group, user string, in bool) {
 	o := router.Order{User: user, Group: group, In: in}
-	p.giveOrder(w, r, &o, func(r *http.Request) any {
+	p.giveOrder(w, r, &o, func(r *http.Request) (any, error) {
 		m := p.broker.ApplyOverride(o)
 		m.UnansweredNodes = everywhere(p, r, func(there *pushdapi.Moved) {
 			m.Connections += there.Connections
@@ -27,7 +27,10 @@ func (p *Server) move(w http.ResponseWriter, r *http.Request, group, user string
 			m.Refused = cmp.Or(m.Refused, there.Refused)
 		})
 		p.broker.SendOrder(o, m.UnansweredNodes)
-		return m
+		if p.SetMember == nil || isFromNode(r) || !p.broker.HasStore() {
+			return m, nil
+		}
+		return m, p.SetMember(r.Context(), user, group, in)
 	})
 }
 
@@ -123,9 +126,9 @@ func (p *Server) serveBan(w http.ResponseWriter, r *http.Request, o router.Order
 	if length > 0 {
 		o.Left = length + margin
 	}
-	p.giveOrder(w, r, &o, func(r *http.Request) any {
+	p.giveOrder(w, r, &o, func(r *http.Request) (any, error) {
 		k := p.kickElsewhere(r, p.broker.ApplyBan(o))
 		p.broker.SendOrder(o, k.UnansweredNodes)
-		return k
+		return k, nil
 	})
 }

@@ -140,6 +140,7 @@ func (n *Node) buildGateway() error {
 	case n.cfg.Shadow:
 		n.shared.Logins.MirroredTokens = auth.ForOpenShadow()
 	}
+	n.shared.Access.AuthenticatesNative = n.shared.Access.Verifier != nil && n.cfg.Auth != config.AuthPusher
 	n.tickets = tickets.New(func() []byte { return n.member.DeriveKey("session tickets") })
 	if !n.listeners.HasTLS() {
 		return nil

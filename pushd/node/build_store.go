@@ -39,7 +39,11 @@ func (n *Node) buildStore() {
 			Webhooks:  n.events.Any,
 			WhileOpen: func(ctx context.Context) { n.api.Jobs.Run(ctx) },
 		}})
-	n.shared.Store = conn.Store{Inbox: n.inbox, Expected: n.member.ExpectsStore, OpenWait: storeWait, Layout: func() store.Layout { return n.inbox.Layout() }}
+	n.shared.Store = conn.Store{Inbox: n.inbox, Expected: n.member.ExpectsStore, OpenWait: storeWait, Layout: func() store.Layout { return n.inbox.Layout() },
+		RenewAdmissions: n.knobs.inbox.RenewAdmissions}
+	if n.shared.Access.AuthenticatesNative {
+		n.api.SetMember = n.inbox.SetMember
+	}
 	n.publish.Inbox = n.inbox
 	n.publish.ExpectsStore = n.member.ExpectsStore
 	n.publish.HasWebhook = func(user string) bool { return n.events.Of(user) != nil }

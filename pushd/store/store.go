@@ -28,6 +28,8 @@ type Reader interface {
 	Read(Ask) bool
 	// Ack records that a user has all messages up to a position. It never lowers the position, and may be lost.
 	Ack(user string, seq uint64)
+	// Admit records that a user is in groups. It is false if the store cannot take the admission now: try again.
+	Admit(Admission) bool
 	// Last is the position up to which Events.Arrived has been given the messages for this node.
 	Last() uint64
 	// Began is the position after which Events.Arrived is given them.
@@ -37,6 +39,26 @@ type Reader interface {
 	// FollowsKnown reports whether Follows is complete for a connected user.
 	FollowsKnown(user string) bool
 }
+
+// Admission says that a user may read the messages of groups after a position. An earlier admission to a group stays
+// in force until a back end removes the user.
+type Admission struct {
+	User   string
+	Groups []string
+	Since  uint64
+	Kind   AdmissionKind
+}
+
+// AdmissionKind says what a node knows about the time before an admission.
+type AdmissionKind uint8
+
+// The kinds. If the store has no record of a returning or staying user in a group, a client that resumes gets a gap for
+// the group's messages before Admission.Since.
+const (
+	Joining   AdmissionKind = iota // the client expects no earlier messages
+	Returning                      // the client has a position, so it may have been in the groups before
+	Staying                        // the connection has been in the groups for some time; a recorded start stays as it is
+)
 
 // Writer is the part of a Store that publishers use.
 type Writer interface {
@@ -124,8 +146,9 @@ type Ask struct {
 	// Floor is set if the client has no position. The read then starts after the acknowledgement
 	// of To, or after After if that is earlier and not 0.
 	Floor bool
-	// OnlyFollowed lists the groups of All that are read only from where the follow of one of Followers has begun.
-	OnlyFollowed, Followers []string
+	// Limited lists the groups of All that are read only from the earliest follow of one of Followers, or admission of
+	// one of Users.
+	Limited, Followers, Users []string
 	// KnowsRestore is set if the client has had its gap for Batch.Restored.
 	KnowsRestore bool
 	// Uncounted keeps the read from counting as a delivery attempt.
@@ -159,6 +182,7 @@ type Batch struct {
 	Upto     uint64    // without More: no message up to this position is left to be read
 	Waiting  int64     // the number of messages after From
 	Parked   int64     // the messages that were parked since the last acknowledgement or, with a position, by this read
+	Expired  int64     // the messages that a Look has left out because their ttl has ended
 	More     bool      // there may be messages after the last one
 	Lags     bool      // with More: the replica that was read lacks a message up to Ask.Confirmed
 	Missed   bool      // a message after From may have been deleted
@@ -187,11 +211,17 @@ type FollowChange struct {
 // No user has such a name.
 func GroupsOf(user string) string { return "\x00" + user }
 
-// IsGroupsOf reports whether GroupsOf has made a name.
+// AdmissionsOf returns the name under which a user's admissions are kept beside the acknowledgements.
+func AdmissionsOf(user string) string { return "\x00\x00" + user }
+
+// IsAdmissionsOf reports whether AdmissionsOf has made a name.
+func IsAdmissionsOf(name string) bool { return strings.HasPrefix(name, "\x00\x00") }
+
+// IsGroupsOf reports whether GroupsOf or AdmissionsOf has made a name.
 func IsGroupsOf(name string) bool { return strings.HasPrefix(name, "\x00") }
 
-// UserOf undoes GroupsOf, and returns any other name as it is.
-func UserOf(name string) string { return strings.TrimPrefix(name, "\x00") }
+// UserOf undoes GroupsOf and AdmissionsOf, and returns any other name as it is.
+func UserOf(name string) string { return strings.TrimLeft(name, "\x00") }
 
 // Hash is the FNV-1a hash of a name. It is part of the positions that clients hold.
 func Hash(name []byte) uint64 {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
@@ -40,4 +41,22 @@ func TestEventOfAGuestHasASender(t *testing.T) {
 	if got := native.readUntil("typing"); !strings.Contains(got, `"from":"shop:#`) {
 		t.Errorf("the message looks like the back end's: %s", got)
 	}
+}
+
+func TestPublicChannelsAreClosedBesideNativeTokens(t *testing.T) {
+	r := start(t, shop, func(c *testnode.Config) {
+		c.Auth, c.JWT.HS256SecretFile = "jwt", tempFile(t, tokenSecret)
+		c.Knobs["groups.public"] = "shop:news"
+	})
+	c := r.connect().join("news").join("private-a")
+	c.subscribe(fields{"channel": "staff"})
+	if got := c.next(); !strings.Contains(got, "groups.public") {
+		t.Errorf("a subscription to a native group: %s", got)
+	}
+	signedOnly := r.connect().join("private-a")
+	if _, err := r.API.SetKnob(t.Context(), "groups.public", pushdapi.KnobSet{Value: "none"}); err != nil {
+		t.Fatal(err)
+	}
+	r.Eventually("the public subscriber is closed", func(s *pushdapi.Stats) bool { return s.Connections.Total == 1 })
+	signedOnly.join("private-b")
 }

@@ -119,9 +119,9 @@ func TestMembersModel(t *testing.T) {
 			},
 			"add": func(t *rapid.T) {
 				g, s := group.Draw(t, "group"), slot.Draw(t, "slot")
-				head, already, err := m.Add(g, s, heads[s])
-				if err != nil || already != in[g][s] {
-					t.Fatalf("Add = %v, %v; want %v", already, err, in[g][s])
+				head, already := m.Add(g, s, heads[s])
+				if already != in[g][s] {
+					t.Fatalf("Add = %v; want %v", already, in[g][s])
 				}
 				heads[s] = head
 				if !already {
@@ -205,18 +205,23 @@ func TestMembersBoundAndList(t *testing.T) {
 	m := NewMembers(k)
 	var head GLink
 	for g := uint32(1); g <= 2; g++ {
-		head, _, _ = m.Add(g, 9, head)
+		head, _ = m.Add(g, 9, head)
 	}
-	if _, _, err := m.Add(3, 9, head); !errors.Is(err, ErrConnGroups) {
-		t.Errorf("a third group of two: %v", err)
+	f := func(group, exempt uint32, want bool) {
+		t.Helper()
+		if got := m.Fits(group, head, func(g uint32) bool { return g == exempt }); got != want {
+			t.Errorf("Fits(%d) with the exempt group %d = %v", group, exempt, got)
+		}
 	}
+	f(3, 0, false)
+	f(2, 0, true)
+	f(3, 3, true)
+	f(3, 1, true)
 	if got := fmt.Sprint(m.Groups(head)); got != "[2 1]" {
 		t.Errorf("groups = %s", got)
 	}
 	for i := range uint32(10_000) { // over several chunks
-		if _, _, err := m.Add(5, i+100, 0); err != nil {
-			t.Fatal(err)
-		}
+		m.Add(5, i+100, 0)
 	}
 	n, cursor, done := 0, uint32(0), false
 	for !done {

@@ -109,19 +109,34 @@ func (m *Members) Bytes() int64 { return int64(len(m.chunks)) << chunkBits * 16 
 
 func (m *Members) rec(i uint32) *member { return &m.chunks[i>>chunkBits][i&(1<<chunkBits-1)] }
 
-// Add makes the connection in slot a member, whose list of groups begins with
-// head, and returns the list's new head. already is true if it was one. The
-// error is ErrConnGroups.
-func (m *Members) Add(group, slot uint32, head GLink) (newHead GLink, already bool, err error) {
-	n := int64(0)
-	for l := head; l != 0; l = m.rec(uint32(l)).conn {
-		if m.rec(uint32(l)).group == group {
-			return head, true, nil
+// Fits reports whether conn.groups_max lets a connection be in a group. Neither that group nor the others count
+// towards the limit if exempt is true for them.
+func (m *Members) Fits(group uint32, head GLink, exempt func(group uint32) bool) bool {
+	var n int64
+	for g := range m.Origins(head) {
+		if g == group {
+			return true
 		}
 		n++
 	}
-	if n >= m.max.Get() {
-		return head, false, ErrConnGroups
+	if n < m.max.Get() || exempt(group) {
+		return true
+	}
+	for g := range m.Origins(head) {
+		if exempt(g) {
+			n--
+		}
+	}
+	return n < m.max.Get()
+}
+
+// Add makes the connection in slot a member, whose list of groups begins with
+// head, and returns the list's new head. already is true if it was one.
+func (m *Members) Add(group, slot uint32, head GLink) (newHead GLink, already bool) {
+	for g := range m.Origins(head) {
+		if g == group {
+			return head, true
+		}
 	}
 	i := m.take()
 	r := m.rolls[group]
@@ -130,7 +145,7 @@ func (m *Members) Add(group, slot uint32, head GLink) (newHead GLink, already bo
 	r.live++
 	m.rolls[group] = r
 	m.live++
-	return GLink(i), false, nil
+	return GLink(i), false
 }
 
 // Remove ends a membership and returns the new head of the connection's list;

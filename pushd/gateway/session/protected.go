@@ -6,12 +6,12 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 )
 
-// CloseUnauthorized closes the anonymous connections that have a user or group which now needs authorization. It
-// checks all of them in one loop iteration, so that no later message reaches them. Call it on the loop.
+// CloseUnauthorized closes the connections without a token that have a user or group which now needs authorization.
+// It checks all of them in one loop iteration, so that no later message reaches them. Call it on the loop.
 func (t *Table) CloseUnauthorized() {
 	for slot := uint32(1); slot < t.conns.High(); slot++ {
 		c := t.conns.Conn(slot)
-		if c.State() != conn.StateOpen || !t.node.Access.Anonymous(c) {
+		if c.State() != conn.StateOpen || !t.node.Access.Anonymous(c) && !c.Queue.Dialect {
 			continue
 		}
 		if err := t.members.CheckNames(slot, c); err != nil {

@@ -14,7 +14,7 @@ import (
 // Bounds of a request. They are part of the protocol, hence no knobs.
 const (
 	NamesMax          = 64   // users, and groups, of one request
-	GroupPositionsMax = 256  // values of ?gpos=
+	GroupPositionsMax = 1024 // values of ?gpos=
 	LastMax           = 64   // bytes of the position asked for
 	TokenMax          = 8192 // bytes of a token
 	PollMin           = time.Second

@@ -29,6 +29,10 @@ func limitsOf(info *jetstream.StreamInfo) limits {
 // finish builds the response from the parts.
 func (r *Reader) finish(ctx context.Context, q *request, l limits) error {
 	got := q.got
+	if q.unsettled {
+		*got = store.Batch{From: got.From, More: true}
+		return nil
+	}
 	for _, p := range q.parts {
 		if err := r.skipRemoved(ctx, q, p, l); err != nil {
 			return err

@@ -2,6 +2,7 @@ package backlog
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
@@ -9,8 +10,30 @@ import (
 )
 
 // Look returns messages that are not to be delivered; see store.Ask.Look. The response for one user or group includes
-// every message that was confirmed before the call, on any node, or it has Batch.More.
-func (r *Reader) Look(ctx context.Context, a store.Ask) (got *store.Batch, err error) {
+// every message that was confirmed before the call, on any node, or it has Batch.More. It leaves out the messages whose
+// ttl has ended, and reads on until it has one that is valid, so that the caller can continue after it.
+func (r *Reader) Look(ctx context.Context, a store.Ask) (*store.Batch, error) {
+	got, err := r.lookOnce(ctx, a)
+	for err == nil && a.All == nil && len(got.Messages) > 0 {
+		read, last := len(got.Messages), got.Messages[len(got.Messages)-1].Seq
+		now := r.now().UnixMilli()
+		got.Messages = slices.DeleteFunc(slices.Clone(got.Messages), func(m store.Message) bool { return m.Until != 0 && now > m.Until })
+		got.Expired += int64(read - len(got.Messages))
+		got.Waiting -= int64(read - len(got.Messages))
+		if len(got.Messages) > 0 || !got.More {
+			break
+		}
+		skipped := got
+		got, err = r.lookOnce(ctx, store.Ask{Shard: a.Shard, To: a.To, Group: a.Group, After: last})
+		if err == nil {
+			got.From, got.Parked, got.Expired = skipped.From, skipped.Parked, skipped.Expired
+			got.Missed = got.Missed || skipped.Missed
+		}
+	}
+	return got, err
+}
+
+func (r *Reader) lookOnce(ctx context.Context, a store.Ask) (got *store.Batch, err error) {
 	if !r.log.Ready() {
 		return nil, store.ErrUnavailable
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/acks"
+	"github.com/pushfleet/pushfleet/pushd/store/admissions"
 	"github.com/pushfleet/pushfleet/pushd/store/msglog"
 	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
@@ -44,6 +45,7 @@ type Config struct {
 	// OtherStoreNodes returns the store nodes that this node reaches.
 	OtherStoreNodes func() []string
 	Copy            *readcopy.Copy
+	Admissions      *admissions.Table
 }
 
 // Reader answers requests for stored messages while Run runs. Its methods may be called from any goroutine.
@@ -187,7 +189,7 @@ func (r *Reader) serve(ctx context.Context, asks []store.Ask) {
 		parts = append(parts, q.parts...)
 		hasPosition = hasPosition || len(q.parts) > 0 && q.got.From > 0
 	}
-	err := r.startAtFollows(ctx, requests)
+	err := r.startAtAdmissions(ctx, requests)
 	info := r.log.Info()
 	if err == nil {
 		info, err = r.fetch(ctx, parts)

@@ -9,6 +9,7 @@
 //	cleaner      deleting the messages beyond inbox.messages_max
 //	readcopy     a copy of the messages that is keyed by user and group
 //	acks         how far each user has acknowledged
+//	admissions   since when each user has been in each group
 //	msglog       appending messages, and reading them as they are stored
 //	digest       which users and groups the deleted messages were for
 //	provision    creating the streams, and their retention limits
@@ -31,6 +32,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/acks"
+	"github.com/pushfleet/pushfleet/pushd/store/admissions"
 	"github.com/pushfleet/pushfleet/pushd/store/backlog"
 	"github.com/pushfleet/pushfleet/pushd/store/cleaner"
 	"github.com/pushfleet/pushfleet/pushd/store/feed"
@@ -96,6 +98,7 @@ type Inbox struct {
 	Log         *msglog.Log
 	Writer      *msglog.Writer
 	Acks        *acks.Table
+	Admissions  *admissions.Table
 	Copy        *readcopy.Copy
 	Cleaner     *cleaner.Cleaner
 	Handback    *handback.Handback
@@ -164,8 +167,9 @@ func assemble(c Config, gateway bool) (*Inbox, error) {
 	b.Handback = handback.New(handback.Config{Client: client, Log: b.Log, Cleaner: b.Cleaner, Provisioner: b.Provisioner, Peers: c.Peers,
 		Responds: func(ctx context.Context, node string) bool { return feed.Responds(ctx, client, node) }})
 	b.Acks = acks.New(client, b.Log, acks.Reports{Acked: c.Acked, Wanted: c.WantsAcks, Read: func(a store.Ask) bool { return b.Backlog.Read(a) }})
+	b.Admissions = admissions.New(client, b.Log.Paused)
 	b.Backlog = backlog.New(client, b.Log, b.Acks, backlog.Config{Parked: c.Parked, Evicted: c.Evicted, Belongs: c.Belongs,
-		OtherStoreNodes: c.otherStoreNodes, Copy: b.Copy})
+		OtherStoreNodes: c.otherStoreNodes, Copy: b.Copy, Admissions: b.Admissions})
 	b.Reminders = reminder.NewRecords(client, b.Acks, c.Belongs, b.Backlog.SurplusBefore)
 	b.Writer = msglog.NewWriter(client, msglog.WriterConfig{Ready: b.Log.Ready, Wrote: c.Wrote, Settled: c.Events.Settled,
 		Remind: b.Reminders.Add, Peers: c.Peers, Gateway: gateway})
@@ -193,6 +197,7 @@ func (b *Inbox) Start() error {
 		b.tasks.Go(func() { b.watchSizes(ctx) })
 	}
 	b.tasks.Go(func() { b.Acks.Run(ctx) })
+	b.tasks.Go(func() { b.Admissions.Run(ctx) })
 	b.tasks.Go(func() { b.Log.Run(ctx, b.Feed) })
 	return nil
 }
@@ -239,6 +244,7 @@ func (b *Inbox) polled(info *jetstream.StreamInfo) {
 // are deleted already, it also drops their follows.
 func (b *Inbox) Forget(user string, deleted bool) {
 	b.Acks.Forget(user)
+	b.Admissions.Forget(user)
 	b.Copy.Hide(streams.MessageSubject(false, []byte(user)))
 	b.Backlog.DropCache()
 	if deleted {

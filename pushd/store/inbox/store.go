@@ -13,6 +13,9 @@ func (b *Inbox) Read(a store.Ask) bool { return b.Feed.WhenSubscribed(a, b.Backl
 // Ack implements store.Reader.
 func (b *Inbox) Ack(user string, seq uint64) { b.Acks.Ack(user, seq) }
 
+// Admit implements store.Reader.
+func (b *Inbox) Admit(a store.Admission) bool { return b.Admissions.Admit(a) }
+
 // Last implements store.Reader.
 func (b *Inbox) Last() uint64 { return b.Log.Last() }
 

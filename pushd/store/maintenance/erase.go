@@ -13,6 +13,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/admissions"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
@@ -71,7 +72,7 @@ func (op *Operator) Erase(ctx context.Context, user string, jobs Recipients) (do
 		{streams.Jobs, streams.JobPrefix + streams.Blank, nil}, // first, so that no job sends the user more
 		{streams.Messages, streams.GroupPrefix + streams.Blank, nil},
 		{streams.Follows, streams.FollowsPrefix + streams.Blank, []string{streams.FollowsSubject(user)}},
-		{streams.Acks, streams.AckPrefix + streams.Blank, []string{streams.AckSubject(user), streams.AckSubject(store.GroupsOf(user))}},
+		{streams.Acks, streams.AckPrefix + streams.Blank, []string{streams.AckSubject(user), streams.AckSubject(store.GroupsOf(user)), admissions.Subject(user)}},
 	} {
 		info, err = op.client.LeaderInfo(ctx, s.stream)
 		if err != nil {
@@ -204,7 +205,7 @@ func (op *Operator) Erasures(ctx context.Context, after uint64, jobs Recipients)
 		erased := func(name []byte) bool { return seq <= upto[key{stream, sha256.Sum256(name)}] }
 		for _, prefix := range []string{streams.UserPrefix, streams.FollowsPrefix, streams.AckPrefix} {
 			if name, ok := bytes.CutPrefix(subject, []byte(prefix)); ok {
-				return erased(name) || prefix == streams.AckPrefix && erased(bytes.TrimPrefix(name, groupsOf))
+				return erased(name) || prefix == streams.AckPrefix && erased(bytes.TrimPrefix(bytes.TrimPrefix(name, groupsOf), groupsOf)) // twice for admissions
 			}
 		}
 		if key, ok := strings.CutPrefix(string(subject), streams.JobPrefix); ok {

@@ -91,13 +91,14 @@ type restore struct {
 	wasPaused   bool  // by an earlier restore
 
 	// Of the current attempt.
-	key      string                 // of its pause
-	out      *pipeline              // of writes
-	start    uint64                 // position of a blank before the restored messages
-	fromFile []uint64               // old position of each message that was appended from the backup
-	kept     []uint64               // likewise from the current store
-	acks     map[string]acks.Cursor // of the current store
-	copies   []copied               // by position
+	key        string                 // of its pause
+	out        *pipeline              // of writes
+	start      uint64                 // position of a blank before the restored messages
+	fromFile   []uint64               // old position of each message that was appended from the backup
+	kept       []uint64               // likewise from the current store
+	acks       map[string]acks.Cursor // of the current store
+	admissions map[string][]byte      // of the current store, by store.AdmissionsOf
+	copies     []copied               // by position
 
 	keptBytes int64 // see storedSizeMax
 }
@@ -173,6 +174,7 @@ func (r *restore) apply(ctx context.Context) (err error) {
 	}
 	defer r.out.close()
 	r.reminders = nil
+	r.admissions = map[string][]byte{}
 	r.fromFile, r.kept, r.copies, r.acks = nil, nil, nil, map[string]acks.Cursor{}
 	for _, step := range []func(context.Context) error{r.saveCurrent, r.raiseLimits, r.writeMessages, r.writeAcks, r.writeFollowsAndJobs, r.writeReminders, r.checkPause} {
 		if err := step(ctx); err != nil {
@@ -205,7 +207,9 @@ func (r *restore) end() uint64 { return r.start + uint64(len(r.fromFile)+len(r.k
 func (r *restore) saveCurrent(ctx context.Context) error {
 	err := r.op.scanSide(ctx, streams.Acks, streams.AckPrefix, func(user string, data []byte) error {
 		var f acks.Cursor
-		if json.Unmarshal(data, &f) == nil {
+		if store.IsAdmissionsOf(user) {
+			r.admissions[user] = slices.Clone(data)
+		} else if json.Unmarshal(data, &f) == nil {
 			r.acks[user] = f
 		}
 		return nil
@@ -332,6 +336,10 @@ func (r *restore) writeAcks(ctx context.Context) error {
 		}
 		done++
 		r.Progress(pushdapi.StepAcks, done, r.result.Acks)
+		if store.IsAdmissionsOf(rec.Name) {
+			r.noteAdmissions(rec)
+			return nil
+		}
 		delete(r.acks, rec.Name)
 		return write(rec.Name, acks.Cursor{Seq: r.start + countUpTo(r.fromFile, f.Seq), Parked: f.Parked})
 	})
@@ -340,7 +348,7 @@ func (r *restore) writeAcks(ctx context.Context) error {
 			err = write(user, acks.Cursor{Seq: r.start + uint64(len(r.fromFile)) + r.keptUpTo(f.Seq)})
 		}
 	}
-	err = cmp.Or(err, r.out.flush(ctx))
+	err = cmp.Or(err, r.writeAdmissions(ctx), r.out.flush(ctx))
 	if err != nil {
 		return err
 	}

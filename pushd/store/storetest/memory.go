@@ -128,6 +128,9 @@ func (m *Memory) Ack(user string, seq uint64) {
 	m.acks[user] = max(m.acks[user], seq)
 }
 
+// Admit implements store.Reader. Memory ignores store.Ask.Limited, and so needs no admissions.
+func (m *Memory) Admit(store.Admission) bool { return true }
+
 // Last implements store.Reader.
 func (m *Memory) Last() uint64 {
 	m.mu.Lock()

@@ -51,3 +51,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 func (k Knobs) IsRetention(name string) bool {
 	return name == k.Messages.Name() || name == k.Age.Name() || name == k.Bytes.Name()
 }
+
+// RenewAdmissions returns how often a user's admissions are written again while they are in use. The store keeps them
+// for twice inbox.age_max, so they outlast the user's last connection by at least one and a half times that age.
+func (k Knobs) RenewAdmissions() time.Duration { return k.Age.Get() / 4 }

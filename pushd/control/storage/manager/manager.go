@@ -269,6 +269,21 @@ func (r *Manager) Ack(user string, seq uint64) {
 	}
 }
 
+// Admit is inbox.Inbox.Admit; false while there is none.
+func (r *Manager) Admit(a store.Admission) bool {
+	b := r.now.Load()
+	return b != nil && b.Admit(a)
+}
+
+// SetMember is admissions.Table.SetMember.
+func (r *Manager) SetMember(ctx context.Context, user, group string, in bool) error {
+	b := r.Await(ctx)
+	if b == nil {
+		return store.ErrUnavailable
+	}
+	return b.Admissions.SetMember(ctx, user, group, in)
+}
+
 // ConfirmAck is acks.Table.ConfirmAck. It fails at once without an open store.
 func (r *Manager) ConfirmAck(user string, seq uint64, done func(error)) {
 	b := r.now.Load()

@@ -35,6 +35,14 @@ func (s *Store) Ack(user string, seq uint64) {
 	}
 }
 
+// Admit implements store.Reader.
+func (s *Store) Admit(a store.Admission) bool { return s.Layout().of(a.User).Admit(a) }
+
+// SetMember is admissions.Table.SetMember.
+func (s *Store) SetMember(ctx context.Context, user, group string, in bool) error {
+	return s.Layout().of(user).SetMember(ctx, user, group, in)
+}
+
 // ConfirmAck is acks.Table.ConfirmAck. A position of another shard covers none of the user's messages, so there is
 // nothing to wait for.
 func (s *Store) ConfirmAck(user string, seq uint64, done func(error)) {

@@ -1,10 +1,8 @@
 package conn
 
 import (
-	"errors"
 	"math/rand/v2"
 	"net/netip"
-	"strings"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
@@ -85,11 +83,11 @@ func NewKnobs(r *knob.Registry, fdMax int64) Knobs {
 		Deflate: r.Bool(knob.Spec{Name: "websocket.deflate", Risk: knob.Medium, Acts: knob.NewConns,
 			Help: "If on, the node compresses messages of 256 bytes or more for WebSocket clients that support the permessage-deflate extension. This saves bandwidth and costs CPU."}, false),
 		HistoryGroups: knob.NewList(r, knob.Spec{Name: "groups.history", Risk: knob.High,
-			Help: `List of groups whose members may fetch the group's stored messages, including messages sent before they joined. Each entry is a group name or a prefix such as "room:*".`}, "PATTERN", readPattern),
+			Help: `List of groups whose members may fetch and replay all of the group's stored messages, including messages sent before they joined. Each entry is a group name or a prefix such as "room:*".`}, "PATTERN", push.ParsePattern),
 		PublicGroups: knob.NewList(r, knob.Spec{Name: "groups.public", Risk: knob.High,
-			Help: `List of groups that anybody may read, including guests who connect with "?guest=1" and no token. Each entry is a group name or a prefix such as "news:*". Removing a group closes the guests in it.`}, "PATTERN", readPattern),
+			Help: `List of groups that anybody may read, including guests who connect with "?guest=1" and no token. On a node whose clients authenticate, the public channels of other protocols must be listed too. Each entry is a group name or a prefix such as "news:*". Removing a group closes the clients without a token in it.`}, "PATTERN", push.ParsePattern),
 		GroupsOpen: r.Bool(knob.Spec{Name: "groups.open", Risk: knob.Medium,
-			Help: `If on, a client whose token has no "binds" claim (the list of groups that it may join) can join any group. If off, such a client belongs only to the groups that its token or the back end assigns.`}, true),
+			Help: `If on, a client whose token has no "binds" claim (the list of groups that it may join) can join any group. If off, such a client belongs only to the groups that its token or the back end assigns.`}, false),
 	}
 	r.Constrain("slow.wait_max must be 0 (no limit) or at least 1s, which is how often queues are checked", func(v knob.Values) bool {
 		wait := v.Duration(k.SlowWait)
@@ -145,10 +143,3 @@ func timeoutHelp(p push.Proto) string {
 
 // SlowRound is how often each queue is looked at for slow.wait_max.
 const SlowRound = time.Second
-
-func readPattern(text string) (string, error) {
-	if !push.GoodName(text, push.GroupIDMax) || strings.Contains(strings.TrimSuffix(text, "*"), "*") {
-		return "", errors.New("is neither a group name nor a prefix followed by one *")
-	}
-	return text, nil
-}

@@ -13,6 +13,9 @@ import (
 type Access struct {
 	Verifier auth.Verifier    // nil if clients name themselves
 	Dialect  protocol.Dialect // nil if clients speak only the native protocol
+	// AuthenticatesNative is set if native clients log in with tokens or certificates. The groups of a dialect's
+	// application are then closed like all others, and its public channels need groups.public.
+	AuthenticatesNative bool
 
 	publicGroups *knob.List[string]
 }
@@ -42,6 +45,14 @@ func (a *Access) CheckProtected(c *Conn, use protocol.Use, names ...string) erro
 		if a.Dialect.Protects(use, name) {
 			return fmt.Errorf("a client without a token cannot %s %q, because its application requires authorization: run the node with --auth jwt, and send a token", use, name)
 		}
+	}
+	return nil
+}
+
+// CheckUnsigned returns an error if a dialect's client needs no signature for a group, but the group is closed.
+func (a *Access) CheckUnsigned(c *Conn, group string) error {
+	if c.Queue.Dialect && a.AuthenticatesNative && !a.Dialect.Protects(protocol.UseJoin, group) && !a.IsPublic(group) {
+		return fmt.Errorf("group %q is not public on a node whose clients authenticate: add it to the knob groups.public, or use a private channel", group)
 	}
 	return nil
 }

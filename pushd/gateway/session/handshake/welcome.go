@@ -129,7 +129,7 @@ func whyRefused(err error) push.CloseReason {
 	switch {
 	case errors.Is(err, router.ErrSessions):
 		return push.CloseSessions
-	case errors.Is(err, router.ErrFull):
+	case errors.Is(err, router.ErrFull), errors.Is(err, router.ErrGroups):
 		return push.CloseMaxConns
 	case errors.Is(err, router.ErrBarred), errors.Is(err, router.ErrLoginEnded):
 		return push.CloseKicked

@@ -100,7 +100,7 @@ func TestThePaceOfReadingIsMirrored(t *testing.T) {
 }
 
 func TestCommandsAreMirrored(t *testing.T) {
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Access.Verifier = sessiontest.Tokens{} })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Access.Verifier = sessiontest.Tokens{} }, "groups.open", "on")
 	end := tee(r, everybody(), false)
 	c := r.WS("token=ann")
 	c.Ask(`{"type":"bind","group":"g","ref":1}`, "ok", "")

@@ -113,10 +113,7 @@ func (m *Set) TakeOver(slot uint32, c *conn.Conn, d *handover.Conn) (err error) 
 			return fmt.Errorf("group %q: %w", g, err)
 		}
 		m.node.Router.GroupInherited(idx)
-		c.Groups, _, err = m.groups.Add(idx, slot, c.Groups)
-		if err != nil {
-			return fmt.Errorf("group %q: %w", g, err)
-		}
+		c.Groups, _ = m.groups.Add(idx, slot, c.Groups)
 		if i < len(d.Origins) {
 			m.groups.SetOrigin(idx, c.Groups, router.Origin(d.Origins[i]))
 		}

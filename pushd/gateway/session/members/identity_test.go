@@ -77,9 +77,10 @@ func TestTokenSaysWhichGroupsMayBeJoined(t *testing.T) {
 	f(some, "shop:7", "ok", "")
 	f(some, "staff", "error", "forbidden")
 	f(none, "news", "error", "forbidden")
-	f(any, "staff", "ok", "")
-	r.SetKnob("groups.open", "false")
 	f(any, "news", "error", "forbidden")
+	r.SetKnob("groups.open", "on")
+	f(any, "staff", "ok", "")
+	f(none, "news", "error", "forbidden")
 	f(some, "news", "ok", "")
 	some.Ask(`{"type":"login","token":"binds-staff"}`, "ok", "") // a new token of the same user
 	f(some, "staff", "ok", "")

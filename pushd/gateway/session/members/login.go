@@ -62,6 +62,9 @@ func (s *Logins) closeEnded(slot uint32) {
 func (s *Logins) addUser(slot uint32, c *conn.Conn, user, info string) error {
 	noLogout := c.Queue.Dialect // a dialect has no such command
 	if err := s.members.login(slot, c, user, info, noLogout, nil); err != nil {
+		if errors.Is(err, router.ErrGroups) { // the user is logged in, but lacks a followed group
+			s.out.End(slot, output.Graceful, push.CloseMaxConns, err.Error())
+		}
 		return err
 	}
 	users := []string{user}

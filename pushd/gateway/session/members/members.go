@@ -81,7 +81,9 @@ func (m *Set) login(slot uint32, c *conn.Conn, user, info string, noLogout bool,
 		c.Users = head
 		m.conns.Changed(slot)
 		m.attendUser(slot, c, user, info, true)
-		m.positions.UserAdded(slot, c, user, further)
+		if err := m.positions.UserAdded(slot, c, user, further); err != nil {
+			return err
+		}
 	}
 	for _, g := range m.node.Router.Orders.Groups(user) {
 		if err := m.Bind(slot, c, g, router.ByBackEnd); err != nil { // one that is in too many groups stays as it is
@@ -184,19 +186,24 @@ func (m *Set) add(slot uint32, c *conn.Conn, group string, origin router.Origin)
 	if err != nil {
 		return false, err
 	}
-	head, already, err := m.groups.Add(idx, slot, c.Groups)
-	if err == nil {
-		m.groups.SetOrigin(idx, head, m.groups.Origin(idx, head)|origin)
-		m.conns.Changed(slot)
-	}
-	if already || err != nil {
+	if !m.groups.Fits(idx, c.Groups, func(g uint32) bool { return m.positions.Follows(slot, m.node.Router.GroupName(g)) }) {
 		m.node.Router.GroupLeave(idx, m.loop.Index)
-		return false, err
+		return false, router.ErrConnGroups
 	}
-	c.Groups = head
-	m.conns.Settled(slot, c, group)
-	m.positions.GroupJoined(slot, group)
-	return true, nil
+	head, already := m.groups.Add(idx, slot, c.Groups)
+	m.groups.SetOrigin(idx, head, m.groups.Origin(idx, head)|origin)
+	m.conns.Changed(slot)
+	if already {
+		m.node.Router.GroupLeave(idx, m.loop.Index)
+	} else {
+		c.Groups = head
+		m.conns.Settled(slot, c, group)
+		m.positions.GroupJoined(slot, group)
+	}
+	if origin != 0 {
+		m.positions.Admitted(slot, c, group, origin)
+	}
+	return !already, nil
 }
 
 // Unbind leaves a group.
@@ -231,8 +238,13 @@ func (m *Set) logout(slot uint32, c *conn.Conn, user string) error {
 	return nil
 }
 
-// CheckNames applies CheckProtected to the users and groups that a connection already has.
+// CheckNames applies CheckProtected and CheckUnsigned to the users and groups that a connection already has.
 func (m *Set) CheckNames(slot uint32, c *conn.Conn) error {
+	for idx, origin := range m.groups.Origins(c.Groups) {
+		if err := m.access.CheckUnsigned(c, m.node.Router.GroupName(idx)); err != nil && origin&router.ByBackEnd == 0 {
+			return err
+		}
+	}
 	if err := m.access.CheckProtected(c, protocol.UseLogin, m.conns.Users(slot)...); err != nil {
 		return err
 	}

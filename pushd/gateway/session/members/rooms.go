@@ -23,8 +23,11 @@ func (m *Set) Join(slot uint32, c *conn.Conn, cmd *protocol.Command) (code strin
 // join gives a new member the last value as usual says, unless the command asks for it.
 func (m *Set) join(slot uint32, c *conn.Conn, cmd *protocol.Command, usual rooms.Last) (code string, err error) {
 	group, pass, origin := cmd.Group, cmd.Pass, router.ByPass
-	if err := m.access.CheckProtected(c, protocol.UseJoin, group); err != nil {
+	if err := cmp.Or(m.access.CheckProtected(c, protocol.UseJoin, group), m.access.CheckUnsigned(c, group)); err != nil {
 		return "forbidden", err
+	}
+	if push.LooksLikePattern(group) {
+		return "group", fmt.Errorf("%q %s", group, push.NoPattern)
 	}
 	if cmd.Token != "" {
 		pass, err = m.passOf(slot, c, group, cmd.Token)
@@ -104,8 +107,7 @@ func (m *Set) assignedBy(slot uint32, c *conn.Conn, group string) (origin router
 // Release is like Unbind, but a follower loses only its pass and member list. All groups share one position in the
 // store, so a follower that left would acknowledge this group's messages without receiving them.
 func (m *Set) Release(slot uint32, c *conn.Conn, group string) error {
-	follows := func(user string) bool { return slices.Contains(m.positions.FollowedGroups(user), group) }
-	if !m.In(c, group) || !slices.ContainsFunc(m.conns.Users(slot), follows) {
+	if !m.In(c, group) || !m.positions.Follows(slot, group) {
 		return m.Unbind(slot, c, group)
 	}
 	if m.rooms.Pass(slot, group) != (protocol.Pass{}) {

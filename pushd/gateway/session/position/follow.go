@@ -1,10 +1,13 @@
 package position
 
 import (
+	"errors"
 	"slices"
 
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
@@ -31,7 +34,11 @@ func (t *Tracker) Followed(slot uint32, c *conn.Conn, change store.FollowChange)
 	f := t.follows
 	before := c.Groups
 	missed := change.AfterLogin || f.awaited(slot) && f.mayHaveMessages(change.In)
-	complete := f.join(slot, c, change.In)
+	complete, err := f.join(slot, c, change.In)
+	if err != nil {
+		t.out.End(slot, output.Graceful, push.CloseMaxConns, err.Error())
+		return
+	}
 	if missed && c.Groups != before || change.Late && !complete {
 		t.Announce(slot, nil, change.In) // the gap must wait until new messages to the groups reach this node
 		t.joinedLate(slot, c)
@@ -49,24 +56,30 @@ func (f *follows) origin(c *conn.Conn, group string) router.Origin {
 
 // join adds a connection to followed groups. It returns false if their earlier stored messages will not be read,
 // because the connection already has a position in other groups.
-func (f *follows) join(slot uint32, c *conn.Conn, groups []string) (complete bool) {
+//
+// The error is router.ErrGroups. The connection must then be closed: all groups share one position, so its next
+// acknowledgement would cover the messages of a group that it lacks.
+func (f *follows) join(slot uint32, c *conn.Conn, groups []string) (complete bool, _ error) {
 	before := c.Groups
 	unread := f.awaited(slot)
 	for _, group := range groups {
-		_ = f.joinGroup(slot, c, group, router.ByBackEnd) // a connection with too many groups joins no more
+		// Any other error means that the user may not be in the group.
+		if err := f.joinGroup(slot, c, group, router.ByBackEnd); errors.Is(err, router.ErrGroups) {
+			return false, err
+		}
 	}
 	if c.Groups == before || unread {
-		return true
+		return true, nil
 	}
 	if before != 0 {
-		return false
+		return false, nil
 	}
 	if b := f.stored.table.box(slot, toGroups); b != nil { // read from the user's acknowledgement
 		b.Restart(b.Came)
-		*b = mailbox{Cursor: b.Cursor, user: toGroups, shard: b.shard, next: b.next}
+		*b = mailbox{Cursor: b.Cursor, user: toGroups, shard: b.shard, next: b.next, unrecorded: b.unrecorded}
 		f.stored.due.schedule(slot)
 	}
-	return true
+	return true, nil
 }
 
 // followers returns the users of a connection who follow groups.
@@ -74,17 +87,7 @@ func (f *follows) followers(slot uint32) []string {
 	return slices.DeleteFunc(f.conns.Users(slot), func(user string) bool { return len(f.tracker.FollowedGroups(user)) == 0 })
 }
 
-// onlyFollowed returns the groups whose stored messages a connection may read only from the start of a follow on.
-func (f *follows) onlyFollowed(slot uint32, c *conn.Conn) (groups []string) {
-	var added []string
-	for _, user := range f.conns.Users(slot) {
-		added = append(added, f.node.Router.Orders.Groups(user)...)
-	}
-	for index, origin := range f.tracker.groups.Origins(c.Groups) {
-		group := f.node.Router.GroupName(index)
-		if origin == router.ByBackEnd && !slices.Contains(added, group) && !f.node.HasHistory(group) {
-			groups = append(groups, group)
-		}
-	}
-	return groups
+// Follows reports whether a user of a connection follows a group.
+func (t *Tracker) Follows(slot uint32, group string) bool {
+	return slices.ContainsFunc(t.conns.Users(slot), func(user string) bool { return slices.Contains(t.FollowedGroups(user), group) })
 }

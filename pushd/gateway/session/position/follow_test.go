@@ -169,8 +169,8 @@ func TestOnlyAFollowLimitsAGroupsReplay(t *testing.T) {
 	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox = in })
 	r.SetKnob("groups.history", "archive")
 	r.WS("user=u&group=in-token&resume=1&last=" + sessiontest.PositionOf("u", 3))
-	if q := <-in.asked; !slices.Equal(q.OnlyFollowed, []string{"followed"}) || !slices.Equal(q.Followers, []string{"u"}) {
-		t.Errorf("the read limits %v by the follows of %v", q.OnlyFollowed, q.Followers)
+	if q := <-in.asked; !slices.Equal(q.Limited, []string{"followed"}) || !slices.Equal(q.Followers, []string{"u"}) {
+		t.Errorf("the read limits %v by the follows of %v", q.Limited, q.Followers)
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 )
 
 func TestMailboxSize(t *testing.T) {
-	if size := unsafe.Sizeof(mailbox{}); size != 120 {
-		t.Errorf("a mailbox has %d bytes, want 120", size)
+	if size := unsafe.Sizeof(mailbox{}); size != 128 {
+		t.Errorf("a mailbox has %d bytes, want 128", size)
 	}
 }

@@ -33,6 +33,7 @@ type Start struct {
 func (t *Tracker) Begin(slot uint32, r *wire.Request, users, assigned []string) Start {
 	c := t.conns.Conn(slot)
 	s := Start{tracker: t, slot: slot, conn: c, request: r, users: users, assigned: assigned, last: ownPosition(r.Last, cmp.Or(users...))}
+	t.admissions.inLogin = true
 	if p, ok := wire.ParsePos(s.last); ok {
 		s.position = p
 	}
@@ -60,7 +61,10 @@ func (t *Tracker) Begin(slot uint32, r *wire.Request, users, assigned []string) 
 }
 
 // End forgets the request.
-func (s *Start) End() { s.tracker.logs.login = nil }
+func (s *Start) End() {
+	s.tracker.logs.login = nil
+	s.tracker.admissions.inLogin = false
+}
 
 // resumesByLog reports whether a client with ?gpos= needs no guess about a group, because it has a position there, or
 // is new.
@@ -98,6 +102,7 @@ func (s *Start) onlyNewGroups() bool {
 func (s *Start) Finish(timeoutMS uint32, greet func(pos string)) {
 	t := s.tracker
 	p := s.position
+	t.admissions.loggedIn(s)
 	if s.conn.Is(conn.FlagAllPositions) {
 		t.logs.finishLogin(s.slot, s.conn)
 	}

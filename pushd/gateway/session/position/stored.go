@@ -3,6 +3,7 @@ package position
 import (
 	"fmt"
 	"time"
+	"unsafe"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
@@ -65,7 +66,7 @@ func (m *Mailboxes) open() (err error) {
 	}
 	slots := int64(m.conns.Capacity())
 	n := slots * mailboxesEach
-	m.mem, err = slab.Map(fmt.Sprintf("mail-%d", m.loop.Index), 4<<10+slots*4+n*128)
+	m.mem, err = slab.Map(fmt.Sprintf("mail-%d", m.loop.Index), 4<<10+slots*4+n*int64(unsafe.Sizeof(mailbox{})+4))
 	if err != nil {
 		return err
 	}

@@ -10,8 +10,8 @@ import (
 )
 
 // mayReplay reports whether a connection may get a message that was read from the store. A guest can make up any
-// position, so messages that were stored more than replay.ttl before it connected need groups.history. A user's
-// position is trusted, because stored messages must reach members after any absence.
+// position, so messages that were stored more than replay.ttl before it connected need groups.history. For users, the
+// store has applied store.Ask.Limited.
 func (r *backlog) mayReplay(c *conn.Conn, one *store.Message) bool {
 	if !c.Is(conn.FlagGuest) {
 		return true

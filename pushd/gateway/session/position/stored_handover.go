@@ -53,6 +53,9 @@ func (m *Mailboxes) takeOver(slot uint32, c *conn.Conn, from []handover.Mail) {
 		b.unbound = one.Unbound
 		b.acked = one.Acked
 		b.Unread = b.Unread || store.ShardOf(b.At) != b.shard // the connection's first user has logged out
+		if b.user == toGroups {                               // the predecessor may not have written all admissions
+			m.tracker.admissions.postpone(b, b.sent)
+		}
 		for _, k := range one.Marks[:min(len(one.Marks), len(b.marks))] {
 			b.marks[b.marked] = k.At
 			b.seqs[b.marked] = k.Seq
@@ -118,6 +121,9 @@ func (m *Mailboxes) addMissing(slot uint32, c *conn.Conn) {
 			b.Came = store.CameFirst
 			b.pos = m.tracker.states[slot].queued
 			b.unbound = tag == toGroups
+			if b.unbound {
+				m.tracker.admissions.postpone(b, 0)
+			}
 		}
 		return b
 	}

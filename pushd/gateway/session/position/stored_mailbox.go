@@ -6,7 +6,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
-// mailbox is a connection's position in the stored messages of one user, or of all its groups. It has 120 bytes.
+// mailbox is a connection's position in the stored messages of one user, or of all its groups. It has 128 bytes.
 // The cursor makes the decisions, and the other fields track the queue and the acknowledgements.
 //
 //handover:checked
@@ -15,6 +15,7 @@ type mailbox struct {
 	user          uint64      `handover:"via Mail"` // the hash of the name, or toGroups
 	sent          uint64      `handover:"via Mail"` // the position that frames report
 	acked         uint64      `handover:"via Mail"` // the highest position that the client has acknowledged on this connection
+	unrecorded    uint64      `handover:"rebuilt"`  // of groups: if not 0, the start of admissions that the store lacks
 	marks         [4]uint64   `handover:"via Mail"` // positions that were written and not acknowledged
 	seqs          [4]uint32   `handover:"via Mail"` // the numbers of the frames that carried marks
 	pos           uint32      `handover:"via Mail"` // the position in the replay buffer of the last message that was written
@@ -52,5 +53,6 @@ func (b *mailbox) startLive(last uint64) {
 
 // forgetSent discards the written and acknowledged positions, which have lost their meaning.
 func (b *mailbox) forgetSent() {
-	*b = mailbox{Cursor: b.Cursor, user: b.user, shard: b.shard, next: b.next, pos: b.pos, waiting: b.waiting, held: b.held, unbound: b.unbound}
+	*b = mailbox{Cursor: b.Cursor, user: b.user, shard: b.shard, next: b.next, pos: b.pos, waiting: b.waiting, held: b.held, unbound: b.unbound,
+		unrecorded: b.unrecorded}
 }

@@ -120,7 +120,11 @@ func (r *backlog) fetch(slot uint32, c *conn.Conn, b *mailbox) {
 		q.To = nameOf(r.conns, slot, user)
 	} else {
 		q.All = r.tracker.groupsOf(c)
-		q.OnlyFollowed = r.tracker.follows.onlyFollowed(slot, c)
+		if b.unrecorded != 0 {
+			r.tracker.admissions.confirm(slot, c)
+		}
+		q.Limited = r.tracker.admissions.limited(slot, c)
+		q.Users = slices.DeleteFunc(r.conns.Users(slot), func(u string) bool { return r.shards.shardOf(u) != b.shard })
 		q.Followers = r.tracker.follows.followers(slot)
 		if q.Floor {
 			q.To = store.GroupsOf(follower)

@@ -38,6 +38,9 @@ func (r *backlog) prepareGroups(slot uint32, c *conn.Conn, b *mailbox) (follower
 	}
 	if b.unbound {
 		r.tracker.follows.complete(slot, c)
+		if !c.Receiving() {
+			return "", false
+		}
 		b.unbound = false
 	}
 	if c.Groups == 0 {

@@ -42,6 +42,8 @@ type Tracker struct {
 	follows *follows
 	retries retries
 
+	admissions admissions
+
 	states    []state                 // by slot
 	replaying map[uint32]bool         // slots whose replay continues as their queue drains
 	recalls   map[push.Handle]*recall // connections that wait for another node's replay buffer
@@ -72,6 +74,7 @@ func New(r *conn.Records, messages *conn.Store, access *conn.Access, fleet conn.
 		pollWaits: map[uint32]pollWait{},
 	}
 	t.follows = &follows{conns: r, node: r.Node(), store: messages, tracker: t}
+	t.admissions = admissions{tracker: t}
 	stored, err := newMailboxes(t, record)
 	if err != nil {
 		return nil, err
@@ -105,18 +108,19 @@ func (t *Tracker) Stored() *Mailboxes { return t.stored }
 func (t *Tracker) Logs() *GroupLogs { return t.logs }
 
 // UserAdded starts the stored messages and followed groups of a user who has logged in. further is set if the
-// connection has other users.
-func (t *Tracker) UserAdded(slot uint32, c *conn.Conn, user string, further bool) {
+// connection has other users. After the error router.ErrGroups, the connection must be closed.
+func (t *Tracker) UserAdded(slot uint32, c *conn.Conn, user string, further bool) error {
 	waits := t.stored.register(slot, user, false)
 	t.stored.shards.addName(false, user)
 	t.stored.addUser(slot, user)
 	if !waits || !further { // a further user gets only new group messages
 		t.follows.await(slot, user)
 	}
-	t.follows.join(slot, c, t.FollowedGroups(user))
+	_, err := t.follows.join(slot, c, t.FollowedGroups(user))
 	if further {
 		c.Clear(conn.FlagResume) // a position belongs to one user
 	}
+	return err
 }
 
 // UserRemoved undoes UserAdded. The connection stays in its groups.
@@ -186,6 +190,7 @@ func (t *Tracker) Refill(slot uint32, c *conn.Conn, empty bool) bool {
 // Tick does the periodic work.
 func (t *Tracker) Tick() {
 	t.stored.backlog.retry()
+	t.admissions.tick()
 	t.endOverduePauses()
 	t.retries.expire(t.loop.Now())
 }

@@ -89,12 +89,11 @@ func (s *Set) History(slot uint32, cmd *protocol.Command) (code string, err erro
 
 // forResume reduces a batch to the messages that a returning member may get, and reports the others as missed.
 func forResume(got *store.Batch, after uint64, allowed bool) *store.Batch {
-	now := time.Now().UnixMilli()
 	page := *got
 	page.Messages = slices.DeleteFunc(slices.Clone(got.Messages), func(m store.Message) bool {
-		return !allowed || m.Until != 0 && now > m.Until || store.ShardOf(m.Seq) != store.ShardOf(after)
+		return !allowed || store.ShardOf(m.Seq) != store.ShardOf(after)
 	})
-	page.Missed = got.Missed || len(page.Messages) < len(got.Messages)
+	page.Missed = got.Missed || got.Expired > 0 || len(page.Messages) < len(got.Messages)
 	page.More = got.More && len(page.Messages) > 0
 	return &page
 }

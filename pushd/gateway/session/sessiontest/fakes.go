@@ -45,6 +45,8 @@ type StoreNode struct{}
 
 func (StoreNode) ConfirmAck(_ string, _ uint64, done func(error)) { done(nil) }
 
+func (StoreNode) Admit(store.Admission) bool { return true }
+
 func (StoreNode) Prepares() bool { return false }
 
 func (StoreNode) Prepare(_, _ []string, _ func()) bool { return false }

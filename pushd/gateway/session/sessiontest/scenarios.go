@@ -101,7 +101,7 @@ func (claimTokens) Verify(token string, _ time.Duration) (auth.Identity, error) 
 func TokenRig(t *testing.T) *Rig {
 	return StartWith(t, false, func(s *conn.Shared) {
 		s.Access.Verifier, s.Apps = claimTokens{}, apps.New(knob.NewRegistry(), []string{"shop", "chat"})
-	})
+	}, "groups.open", "on")
 }
 
 var Protos = []push.Proto{push.ProtoWS, push.ProtoSSE, push.ProtoStream, push.ProtoPoll}

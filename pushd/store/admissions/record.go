@@ -1,0 +1,102 @@
+package admissions
+
+import (
+	"cmp"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
+)
+
+// GroupsMax limits the groups in one user's record. Beyond it, the groups that were used longest ago are forgotten.
+const GroupsMax = 1024
+
+// Record is the stored form of a user's admissions.
+type Record struct {
+	Groups map[string]Entry `json:"groups"`
+	// Complete is the position from which the record is certain. Before it, the user may have been in a group earlier
+	// than the group's entry says.
+	Complete uint64 `json:"complete"`
+	// CompleteAt is when Complete last grew, in ms since 1970.
+	CompleteAt int64 `json:"complete_at"`
+}
+
+// Entry is a user's admission to one group.
+type Entry struct {
+	Since uint64 `json:"since"` // the user may read the messages after this position
+	Used  int64  `json:"used"`  // when a node last confirmed the entry, in s since 1970
+	// Ended is set from a removal by a back end until the next admission.
+	Ended bool `json:"ended,omitempty"`
+	// Removed is the position of the last removal. It keeps out a delayed write of the admission before it.
+	Removed uint64 `json:"removed,omitempty"`
+}
+
+// Parse returns an empty record for missing or damaged data, which admits nobody.
+func Parse(data []byte) Record {
+	var r Record
+	_ = json.Unmarshal(data, &r)
+	return r
+}
+
+// Start returns the position after which the user may read a group. ok is false if the user is not admitted.
+func (r *Record) Start(group string) (since uint64, ok bool) {
+	e, ok := r.Groups[group]
+	return e.Since, ok && !e.Ended
+}
+
+// change is one event in a user's membership of a group.
+type change struct {
+	group string
+	at    uint64
+	kind  store.AdmissionKind
+	ended bool // a back end has removed the user; kind does not apply
+}
+
+// apply reports whether a change needs a write. An entry that is older than renewAfter is written again, because the
+// store deletes old records.
+func (r *Record) apply(c change, now time.Time, renewAfter time.Duration) (changed bool) {
+	if r.Groups == nil {
+		r.Groups = map[string]Entry{}
+		r.Complete = c.at
+	}
+	e, known := r.Groups[c.group]
+	switch {
+	case c.ended:
+		e = Entry{Since: c.at, Ended: true, Removed: c.at}
+	case e.Ended && (c.at < e.Since || c.kind == store.Staying):
+		return false
+	case !known || e.Ended:
+		e = Entry{Since: c.at, Removed: e.Removed}
+		if c.kind != store.Joining && !known {
+			r.doubt(c.at, now)
+		}
+	case e.Removed < c.at && c.at < e.Since && c.kind != store.Staying:
+		e.Since = c.at
+	case now.Sub(time.Unix(e.Used, 0)) < renewAfter:
+		return false
+	}
+	e.Used = now.Unix()
+	r.Groups[c.group] = e
+	if len(r.Groups) > GroupsMax {
+		r.forgetOldest(c.group)
+		r.doubt(c.at, now)
+	}
+	return true
+}
+
+func (r *Record) doubt(upto uint64, now time.Time) {
+	r.Complete = max(r.Complete, upto)
+	r.CompleteAt = now.UnixMilli()
+}
+
+// forgetOldest forgets an eighth of the groups, so that the next joins do not have to sort them again.
+func (r *Record) forgetOldest(except string) {
+	byUse := slices.SortedFunc(maps.Keys(r.Groups), func(a, b string) int { return cmp.Compare(r.Groups[a].Used, r.Groups[b].Used) })
+	for _, group := range byUse[:GroupsMax/8] {
+		if group != except {
+			delete(r.Groups, group)
+		}
+	}
+}
