@@ -171,6 +171,11 @@ func (n *Node) buildRouter(clock *reactor.Clock, messages *slab.Messages) (*rout
 	}
 	n.events = events.NewFeeds(feeds)
 	presence.Feeds = n.events
+	if n.heir == nil {
+		if err := n.events.Load(n.cfg.StateDir); err != nil {
+			return nil, err
+		}
+	}
 	var err error
 	n.webhooks, err = webhooks.Open(&n.cfg, n.events)
 	if err != nil {

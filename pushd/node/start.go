@@ -44,6 +44,7 @@ func (n *Node) Start(ctx context.Context) error {
 		n.running.Go(func() { n.heir.Finish(n.inheritState) }) // ended by the predecessor
 	} else {
 		n.openState()
+		n.events.DeleteSaved(n.cfg.StateDir)
 		if err := n.listenAfterJoining(ctx); err != nil {
 			n.life.Enter(lifecycle.Draining)
 			return errors.Join(err, n.shutDown(ctx))

@@ -75,7 +75,7 @@ func (n *Node) shutDown(ctx context.Context) error {
 	if n.inbox != nil {
 		n.inbox.FlushAcks(ctx) // while their events can still be sent
 	}
-	n.events.Close(ctx, n.log)
+	n.events.Close(ctx, n.cfg.StateDir)
 	n.pusher.hooks.Close(ctx)
 	n.member.Close()
 	n.keepers.Close(ctx)

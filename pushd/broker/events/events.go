@@ -5,6 +5,7 @@
 package events
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
@@ -89,6 +90,7 @@ type Feed struct {
 // request is a number of events that are sent together, as often as it takes.
 type request struct {
 	id     string
+	epoch  string // of an earlier run of the node, or ""
 	events uint32
 	text   []byte // the events, with commas
 	at     time.Time
@@ -97,6 +99,8 @@ type request struct {
 
 	refused, retry time.Time // when it was set aside, and its next try; zero if it was not
 }
+
+func (f *Feed) epochOf(r *request) string { return cmp.Or(r.epoch, f.Epoch) }
 
 // New makes a feed; Start starts it. The target must have been loaded.
 func New(c Config) *Feed {
@@ -266,7 +270,7 @@ func (f *Feed) finish() uint64 {
 
 // Close ends a feed whose node has stopped: it says so, and tells what is left as far
 // as a back end that works takes it before ctx is done. It returns how many events
-// are lost.
+// are left.
 func (f *Feed) Close(ctx context.Context) (lost int) {
 	f.finish()
 	stop := context.AfterFunc(ctx, f.end)

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"log/slog"
 	"maps"
 	"strings"
 	"sync"
@@ -27,7 +26,8 @@ type Feeds struct {
 	mu             sync.Mutex
 	started, ended bool
 	former         map[string]formerFeed
-	removed        sync.WaitGroup // feeds that send their last events
+	saved          map[string][]savedRequest // from Load, for the feeds that do not exist yet
+	removed        sync.WaitGroup            // feeds that send their last events
 }
 
 // formerFeed is what a feed continues from if its back end returns. The back end sees no number twice, and no counter falls.
@@ -69,7 +69,7 @@ func (s *Feeds) Replace(targets map[string]Target) {
 	for app, f := range old {
 		if next[app] == nil {
 			s.former[app] = formerFeed{f.finish(), f.Stats()}
-			s.removed.Go(func() { closeFeed(context.Background(), f, s.shared.Log) })
+			s.removed.Go(func() { s.closeRemoved(f) })
 		}
 	}
 }
@@ -78,6 +78,10 @@ func (s *Feeds) add(app string, t Target) *Feed {
 	c := s.shared
 	c.App, c.Target = app, t
 	f := New(c)
+	for _, r := range s.saved[app] {
+		f.restoreRequest(requestRecord{id: r.ID, epoch: r.Epoch, events: r.Events, at: r.At, text: r.Text})
+	}
+	delete(s.saved, app)
 	former := s.former[app]
 	f.seq = former.seq
 	f.queue.Sent = former.stats.Sent
@@ -179,20 +183,31 @@ func (s *Feeds) TakeOver(record []byte) error {
 	return nil
 }
 
-// Close reports that the node has stopped, sends the remaining events, and logs how many are lost.
-func (s *Feeds) Close(ctx context.Context, log *slog.Logger) {
+// Close reports that the node has stopped, sends what the back ends accept at once, and saves the other events in dir.
+func (s *Feeds) Close(ctx context.Context, dir string) {
 	s.end()
-	for _, f := range s.All() {
-		s.removed.Go(func() { closeFeed(ctx, f, log) })
-	}
-	s.removed.Wait()
-}
-
-func closeFeed(ctx context.Context, f *Feed, log *slog.Logger) {
+	s.each(func(f *Feed) { f.finish() })
+	_, _ = s.save(dir) // in case the process is killed during the wait; the second attempt reports a failure
 	ctx, cancel := context.WithTimeout(ctx, closeTimeout)
 	defer cancel()
+	s.each(func(f *Feed) { s.removed.Go(func() { f.Close(ctx) }) })
+	s.removed.Wait()
+	log := s.shared.Log
+	if events, err := s.save(dir); err != nil && events > 0 {
+		log.Error("cannot save the events that the back end has not accepted, so they are lost", "events", events, "err", err)
+	} else if events > 0 {
+		log.Warn("saved the events that the back end has not accepted; the node sends them after its next start", "events", events)
+	}
+	for app := range s.saved {
+		log.Error("discarding the events of an earlier run, because their back end is no longer configured", "app", app)
+	}
+}
+
+func (s *Feeds) closeRemoved(f *Feed) {
+	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
+	defer cancel()
 	if lost := f.Close(ctx); lost > 0 {
-		log.Error("discarding events that the back end has not accepted", "to", f.To(), "events", lost)
+		s.shared.Log.Error("discarding events that the removed back end has not accepted", "to", f.To(), "events", lost)
 	}
 }
 

@@ -10,7 +10,7 @@ func TestCountersContinueWhenABackEndReturns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newFeed(t, &backEnd{}, "").Config
 		s, targets := NewFeeds(c), map[string]Target{"shop": c.Target}
-		defer s.Close(t.Context(), c.Log)
+		defer s.Close(t.Context(), t.TempDir())
 		s.Start()
 		s.Replace(targets)
 		time.Sleep(time.Second)

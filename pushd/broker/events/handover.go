@@ -39,6 +39,7 @@ type requestRecord struct {
 	at      time.Time `handover:"12,ms"`
 	text    []byte    `handover:"13"`
 	refused time.Time `handover:"14,ms,omitempty"`
+	epoch   string    `handover:"15,omitempty"`
 }
 
 // absenceRecord is a user or group whose departure is not reported yet.
@@ -64,7 +65,7 @@ func (f *Feed) HandOver(l *handover.Link) error {
 		return err
 	}
 	for _, r := range slices.Concat(f.waiting, f.aside.requests) {
-		saved := requestRecord{id: r.id, events: r.events, at: r.at, text: r.text, refused: r.refused}
+		saved := requestRecord{id: r.id, epoch: r.epoch, events: r.events, at: r.at, text: r.text, refused: r.refused}
 		if err := f.put(l, feedRecord{requests: []requestRecord{saved}}); err != nil {
 			return err
 		}
@@ -140,7 +141,7 @@ func (f *Feed) TakeOver(record []byte) error {
 }
 
 func (f *Feed) restoreRequest(saved requestRecord) {
-	r := &request{id: saved.id, events: saved.events, at: saved.at, text: bytes.Clone(saved.text), refused: saved.refused}
+	r := &request{id: saved.id, epoch: saved.epoch, events: saved.events, at: saved.at, text: bytes.Clone(saved.text), refused: saved.refused}
 	r.closed = true // it may have been sent
 	if r.refused.IsZero() {
 		f.waiting = append(f.waiting, r)

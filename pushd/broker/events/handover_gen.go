@@ -65,6 +65,10 @@ func (r *feedRecord) Decode(record []byte) (err error) {
 			if len(r.requests) > 0 {
 				r.requests[len(r.requests)-1].refused = time.UnixMilli(f.Int())
 			}
+		case 15:
+			if len(r.requests) > 0 {
+				r.requests[len(r.requests)-1].epoch = f.Text()
+			}
 		case 20:
 			r.absences = append(r.absences, absenceRecord{})
 			r.absences[len(r.absences)-1].name = f.Text()
@@ -117,6 +121,9 @@ func (r *requestRecord) Append(e *handover.Enc) {
 	if !r.refused.IsZero() {
 		e.Int(14, r.refused.UnixMilli())
 	}
+	if r.epoch != "" {
+		e.Text(15, r.epoch)
+	}
 }
 
 // Decode sets the fields that a record has, and appends to slices. Byte slices refer to the record.
@@ -135,6 +142,8 @@ func (r *requestRecord) Decode(record []byte) (err error) {
 			r.text = f.Raw
 		case 14:
 			r.refused = time.UnixMilli(f.Int())
+		case 15:
+			r.epoch = f.Text()
 		default:
 			err = cmp.Or(err, f.Unknown())
 		}

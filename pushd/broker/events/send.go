@@ -125,7 +125,7 @@ func (f *Feed) request(r *request) webhook.Request {
 	node, _ := json.Marshal(f.Node)
 	body := make([]byte, 0, len(r.text)+len(node)+200)
 	body = append(r.at.UTC().AppendFormat(append(body, `{"type":"push.events","timestamp":"`...), timeForm), `","data":{"node":`...)
-	body = append(append(append(append(body, node...), `,"epoch":"`...), f.Epoch...), `","events":[`...)
+	body = append(append(append(append(body, node...), `,"epoch":"`...), f.epochOf(r)...), `","events":[`...)
 	body = append(append(body, r.text...), `]}}`...)
 	at := strconv.FormatInt(time.Now().Unix(), 10)
 	signature := http.Header{"Webhook-Id": {r.id}, "Webhook-Timestamp": {at}, "Webhook-Signature": {sign(f.Secrets, r.id, at, body)}}

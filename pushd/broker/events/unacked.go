@@ -22,8 +22,8 @@ func (s *Feeds) Unacked(user string, seq uint64, tail []byte) (done func() bool,
 }
 
 // Unacked queues the event for a stored message that its user has not acknowledged. tail is the message as the
-// store has it. done reports whether the event has left the queue. If the event cannot be queued now, the
-// caller should retry later.
+// store has it, without data if it was deleted. done reports whether the event has left the queue. If the event cannot
+// be queued now, the caller should retry later.
 func (f *Feed) Unacked(user string, seq uint64, tail []byte) (done func() bool, err error) {
 	var m struct {
 		ID, Event string
@@ -38,6 +38,9 @@ func (f *Feed) Unacked(user string, seq uint64, tail []byte) (done func() bool, 
 	}
 	if m.Event != "" {
 		text = field(text, "event", m.Event)
+	}
+	if m.Data == nil {
+		m.Data = []byte(`null,"deleted":true`)
 	}
 	text = append(append(text, `,"data":`...), m.Data...)
 
