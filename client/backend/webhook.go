@@ -40,6 +40,7 @@ type Event struct {
 	Unacked uint64 `json:"unacked"` // the seq of the message; ID, Event and Data are the message's
 	ID      string `json:"id"`
 	Event   string `json:"event"`
+	Deleted bool   `json:"deleted"` // retention has deleted the message, so Data is null
 }
 
 // VerifyWebhook checks the signature and the age of a request, and returns its events. The secrets are

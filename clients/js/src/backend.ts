@@ -96,6 +96,8 @@ export interface WebhookEvent {
   order?: number;
   /** The `seq` of a message that was not acknowledged in time. `id`, `event` and `data` are the message's. */
   unacked?: number;
+  /** Retention has deleted the unacknowledged message, so `data` is null. */
+  deleted?: boolean;
   id?: string;
   event?: string;
 }

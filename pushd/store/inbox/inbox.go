@@ -170,7 +170,7 @@ func assemble(c Config, gateway bool) (*Inbox, error) {
 	b.Admissions = admissions.New(client, b.Log.Paused)
 	b.Backlog = backlog.New(client, b.Log, b.Acks, backlog.Config{Parked: c.Parked, Evicted: c.Evicted, Belongs: c.Belongs,
 		OtherStoreNodes: c.otherStoreNodes, Copy: b.Copy, Admissions: b.Admissions})
-	b.Reminders = reminder.NewRecords(client, b.Acks, c.Belongs, b.Backlog.SurplusBefore)
+	b.Reminders = reminder.NewRecords(client, b.Acks, c.Belongs)
 	b.Writer = msglog.NewWriter(client, msglog.WriterConfig{Ready: b.Log.Ready, Wrote: c.Wrote, Settled: c.Events.Settled,
 		Remind: b.Reminders.Add, Peers: c.Peers, Gateway: gateway})
 	b.Maintenance = maintenance.New(client, b.Acks, maintenance.Config{Node: c.Node, Belongs: c.Belongs, Raising: b.Provisioner.Raising,

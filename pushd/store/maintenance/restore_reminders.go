@@ -24,7 +24,7 @@ func (r *restore) noteReminder(m *storebackup.Record, seq uint64, since time.Tim
 		return
 	}
 	if due := time.Unix(0, m.Time).Add(time.Duration(tail.Seconds * float64(time.Second))); tail.Seconds > 0 && due.After(since.Add(-overdueKept)) {
-		r.reminders = append(r.reminders, store.Reminder{Seq: seq, Due: due.UnixMilli()})
+		r.reminders = append(r.reminders, store.NewReminder(seq, due.UnixMilli(), m.Data))
 	}
 }
 

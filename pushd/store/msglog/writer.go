@@ -246,7 +246,9 @@ func (w *Writer) settle(p *pendingWrite, result store.WriteResult) {
 		w.report(p, result)
 		return
 	}
-	w.config.Remind(store.Reminder{Seq: result.Seq, Due: p.remindAt}, func(err error) {
+	// The acknowledgement expires too, so the check must not wait until long after the message has expired.
+	due := min(p.remindAt, p.since.Add(w.client.Knobs.Age.Get()).UnixMilli())
+	w.config.Remind(store.NewReminder(result.Seq, due, p.msg.Data[:p.size]), func(err error) {
 		if err != nil {
 			w.report(p, store.WriteResult{Err: errors.Join(store.ErrUnavailable, err)})
 			return

@@ -34,7 +34,7 @@ func Put(ctx context.Context, client *streams.Client, reminders []store.Reminder
 	for some := range slices.Chunk(reminders, batch) {
 		records := make(map[string][]byte, len(some))
 		for _, r := range slices.Backward(some) { // the first reminder of a message wins
-			records[keyOf(r.Seq)], _ = json.Marshal(r) // only numbers
+			records[keyOf(r.Seq)], _ = json.Marshal(r) // only numbers and strings
 		}
 		soon, cancel := context.WithTimeout(ctx, client.Knobs.Timeout.Get())
 		err := client.CreateMany(soon, records)
@@ -48,10 +48,9 @@ func Put(ctx context.Context, client *streams.Client, reminders []store.Reminder
 
 // Records implements Store on JetStream. Its methods may be called from any goroutine.
 type Records struct {
-	client        *streams.Client
-	cursors       *acks.Table
-	belongs       func(user string) bool
-	surplusBefore func(ctx context.Context, users []string) (map[string]uint64, error)
+	client  *streams.Client
+	cursors *acks.Table
+	belongs func(user string) bool
 
 	mu      sync.Mutex
 	queued  additions
@@ -66,9 +65,8 @@ type additions struct {
 }
 
 // NewRecords returns the reminders of a shard. belongs is false for a user who has moved to another shard.
-// surplusBefore is backlog.Reader.SurplusBefore.
-func NewRecords(client *streams.Client, cursors *acks.Table, belongs func(user string) bool, surplusBefore func(context.Context, []string) (map[string]uint64, error)) *Records {
-	return &Records{client: client, cursors: cursors, belongs: belongs, surplusBefore: surplusBefore}
+func NewRecords(client *streams.Client, cursors *acks.Table, belongs func(user string) bool) *Records {
+	return &Records{client: client, cursors: cursors, belongs: belongs}
 }
 
 // Add stores a reminder, and calls done from another goroutine within inbox.timeout.
@@ -132,6 +130,7 @@ func (s *Records) Read(ctx context.Context, after uint64, each func(store.Remind
 func parse(value []byte, revision uint64) store.Reminder {
 	r := store.Reminder{Revision: revision}
 	_ = json.Unmarshal(value, &r) // a damaged record is due at once, and names no message
+	r.About = nil                 // see describeDeleted
 	return r
 }
 
@@ -158,6 +157,9 @@ func (s *Records) Unacknowledged(ctx context.Context, due []store.Reminder) ([]*
 		if err != nil {
 			return nil, err
 		}
+		if err := s.describeDeleted(ctx, rest, some); err != nil {
+			return nil, err
+		}
 		for _, m := range some {
 			if m != nil {
 				users = append(users, string(m.To))
@@ -179,24 +181,7 @@ func (s *Records) Unacknowledged(ctx context.Context, due []store.Reminder) ([]*
 			messages[i] = nil
 		}
 	}
-	return messages, s.dropSurplus(ctx, messages)
-}
-
-// dropSurplus sets the messages to nil that are beyond inbox.messages_max.
-func (s *Records) dropSurplus(ctx context.Context, messages []*store.Message) error {
-	var users []string
-	for _, m := range messages {
-		if m != nil {
-			users = append(users, string(m.To))
-		}
-	}
-	before, err := s.surplusBefore(ctx, users)
-	for i, m := range messages {
-		if m != nil && m.Seq < before[string(m.To)] {
-			messages[i] = nil
-		}
-	}
-	return err
+	return messages, nil
 }
 
 // Unacknowledged reads readBatch messages at a time, until it holds batchBytes.

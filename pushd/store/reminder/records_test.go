@@ -9,6 +9,8 @@ import (
 
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/inboxtest"
+	"github.com/pushfleet/pushfleet/pushd/store/reminder"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
 func TestRecords(t *testing.T) {
@@ -47,9 +49,9 @@ func testRecords(t *testing.T, s *inboxtest.Server, replicas int) {
 		return all
 	}
 	all := expect(users)
-	// Release 0.3.0 must be able to take over.
+	// The last release must be able to take over.
 	value, _, err := x.Client.Get(t.Context(), fmt.Sprint("reminder.", all[0].Seq))
-	if want := fmt.Sprintf(`{"seq":%d,"due":7}`, all[0].Seq); err != nil || string(value) != want {
+	if want := fmt.Sprintf(`{"seq":%d,"due":7,"about":{"user":"0"}}`, all[0].Seq); err != nil || string(value) != want {
 		t.Errorf("the record is %s, %v; want %s", value, err, want)
 	}
 
@@ -78,5 +80,37 @@ func testRecords(t *testing.T, s *inboxtest.Server, replicas int) {
 	expect(0)
 	if _, revision, err := x.Client.Get(t.Context(), "job"); revision == 0 {
 		t.Errorf("another record was deleted: %v", err)
+	}
+}
+
+func TestMessageThatRetentionDeletesIsUnacknowledged(t *testing.T) {
+	x := inboxtest.Open(t, inboxtest.NewServer(t), "inbox.timeout", "30s")
+	var due []store.Reminder
+	for _, user := range []string{"away", "acknowledged", "erased"} {
+		result := x.Result(x.Begin(store.Write{To: []byte(user), Data: fmt.Appendf(nil, `"user":%q,"id":"7","data":1}`, user), RemindAt: 7}))
+		if result.Err != nil {
+			t.Fatal(result.Err)
+		}
+		due = append(due, store.Reminder{Seq: result.Seq})
+	}
+	x.Ack("acknowledged", due[1].Seq)
+	key := fmt.Sprint("reminder.", due[2].Seq)
+	record, revision, _ := x.Client.Get(t.Context(), key)
+	if user, _ := reminder.UserOf(key, record); user != "erased" {
+		t.Fatalf("the record %s names %q", record, user)
+	}
+	if done, err := x.Client.Put(t.Context(), key, reminder.Anonymous(record), revision); !done {
+		t.Fatal(err)
+	}
+	if err := x.Client.Purge(t.Context(), streams.Messages, streams.UserPrefix+"*", due[2].Seq); err != nil {
+		t.Fatal(err)
+	}
+	var messages []*store.Message
+	x.Await("the acknowledgement", func() bool {
+		messages, _ = x.Reminders.Unacknowledged(t.Context(), due)
+		return len(messages) == len(due) && messages[1] == nil
+	})
+	if m := messages[0]; m == nil || m.Seq != due[0].Seq || string(m.Data) != `"user":"away","id":"7"}` || messages[2] != nil {
+		t.Errorf("got %+v and %+v", m, messages[2])
 	}
 }

@@ -24,7 +24,8 @@ type Store interface {
 	Read(ctx context.Context, after uint64, each func(store.Reminder) bool) error
 	// Delete deletes all reminders up to a revision, which takes one request, and others, which take one each.
 	Delete(ctx context.Context, upto uint64, others []store.Reminder) error
-	// Unacknowledged returns the message of each reminder, or nil if it is acknowledged or gone.
+	// Unacknowledged returns the message of each reminder, or nil if it is acknowledged or erased. A message that
+	// retention has deleted has only the fields of its store.Subject.
 	// If the messages are large, it covers only the first reminders, but at least one.
 	Unacknowledged(ctx context.Context, due []store.Reminder) ([]*store.Message, error)
 	// Get and Put read and write a record. Put reports whether the record was still at that revision.

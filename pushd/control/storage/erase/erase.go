@@ -21,6 +21,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 	"github.com/pushfleet/pushfleet/pushd/store/maintenance"
+	"github.com/pushfleet/pushfleet/pushd/store/reminder"
 )
 
 // Question begins the questions between nodes that are for Answer.
@@ -32,7 +33,20 @@ const (
 	waitMax    = 2 * time.Minute  // for the nodes that answer
 )
 
-var recipients = maintenance.Recipients{Of: jobs.Recipients, Without: jobs.Without}
+var recipients = maintenance.Recipients{
+	Of: func(key string, record []byte) []string {
+		if user, ok := reminder.UserOf(key, record); ok {
+			return []string{user}
+		}
+		return jobs.Recipients(key, record)
+	},
+	Without: func(key string, record []byte, user string) []byte {
+		if named, ok := reminder.UserOf(key, record); ok && named == user {
+			return reminder.Anonymous(record)
+		}
+		return jobs.Without(key, record, user)
+	},
+}
 
 // Config is what New needs.
 type Config struct {
