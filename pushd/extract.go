@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"log/slog"
 	"os"
@@ -10,6 +11,7 @@ import (
 	"syscall"
 
 	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/internal/storebackup"
 	"github.com/pushfleet/pushfleet/pushd/store/survivor"
 )
 
@@ -41,7 +43,11 @@ func asOwnerOf(dir string, work func(context.Context, *slog.Logger) error) int {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := work(ctx, slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn}))); err != nil {
+	err := work(ctx, slog.New(slog.NewTextHandler(os.Stderr, &slog.HandlerOptions{Level: slog.LevelWarn})))
+	if errors.Is(err, survivor.ErrIncomplete) {
+		return storebackup.ExitIncomplete
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "pushd:", err)
 		return 1
 	}

@@ -25,6 +25,9 @@ import (
 // Version is the format that Writer writes, and the newest that Reader reads.
 const Version = 1
 
+// ExitIncomplete is the exit status of pushd export-store if its backup is valid, but lacks damaged records.
+const ExitIncomplete = 3
+
 const (
 	firstLine  = "pushfleet store backup %d\n"
 	nameMax    = 64 << 10

@@ -2,6 +2,7 @@
 package storage
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -71,20 +72,21 @@ func (f *backupFile) verify(o *app.Options, from io.Reader, doing string) error 
 // progressRecords is the number of records between two reports.
 const progressRecords = 5000
 
-// backupSource returns the function that begins to read the backup.
-func backupSource(o *app.Options, c *cli.Context) (open func() (io.ReadCloser, error), err error) {
+// backupSource returns the function that begins to read the backup. For incomplete, see exportDirectory.
+func backupSource(o *app.Options, c *cli.Context, incomplete *error) (open func() (io.ReadCloser, error), err error) {
 	if c.IsSet("from") {
 		if c.IsSet("shard") {
 			return nil, app.Usagef("a directory holds one shard: leave out --shard")
 		}
-		return func() (io.ReadCloser, error) { return exportDirectory(c.Context, o, c.String("from")) }, nil
+		return func() (io.ReadCloser, error) { return exportDirectory(c.Context, o, c.String("from"), incomplete) }, nil
 	}
 	node, err := oneNode(c.Context, o)
 	return func() (io.ReadCloser, error) { return node.BackupStore(c.Context, c.String("shard")) }, err
 }
 
-// exportDirectory reads a store directory with pushd, which has the NATS server.
-func exportDirectory(ctx context.Context, o *app.Options, dir string) (io.ReadCloser, error) {
+// exportDirectory reads a store directory with pushd, which has the NATS server. If the backup lacks damaged records, it
+// sets incomplete before the reader ends.
+func exportDirectory(ctx context.Context, o *app.Options, dir string, incomplete *error) (io.ReadCloser, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, err
@@ -97,7 +99,9 @@ func exportDirectory(ctx context.Context, o *app.Options, dir string) (io.ReadCl
 		return nil, fmt.Errorf("--from needs pushd on this machine: %w", err)
 	}
 	go func() { // ends with pushd
-		if cmd.Wait() != nil {
+		if err := cmd.Wait(); cmd.ProcessState.ExitCode() == storebackup.ExitIncomplete {
+			*incomplete = app.Partial(fmt.Errorf("%s is damaged, so the backup has only its intact records", dir))
+		} else if err != nil {
 			w.CloseWithError(fmt.Errorf("cannot export %s", dir))
 		}
 		w.Close()
@@ -108,9 +112,9 @@ func exportDirectory(ctx context.Context, o *app.Options, dir string) (io.ReadCl
 func backupCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "backup", Usage: "back up the message store to a file", UsageText: "pushctl store backup FILE|- [--shard NAME | --from DIR]",
-		Description: `The store stays online during the backup. The backup contains the messages, acknowledgements, durable group subscriptions and broadcast jobs that were stored before the command began. An existing FILE is replaced only after the checksum of the new backup has been verified. The messages in the file are not encrypted, so the file is created with mode 0600. This command requires the admin role.
+		Description: `The store stays online during the backup. The backup contains the messages, acknowledgements, durable group subscriptions and broadcast jobs that were stored before the command began. An existing FILE is replaced only after the checksum of the new backup has been verified. The messages in the file are not encrypted, so the file is created with mode 0600. The command fails while the store has damaged records. It requires the admin role.
 
-With --from, the command exports a store directory on this machine that no node serves, such as an old store or a copy. It leaves the directory unchanged, and needs space for a temporary copy beside it.
+With --from, the command exports a store directory on this machine that no node serves, such as an old store or a copy. It leaves the directory unchanged, and needs space for a temporary copy beside it. If the directory is damaged, the command saves the intact records, and exits with status 3.
 
   pushctl store backup store.backup
   pushctl store backup - | zstd > store.backup.zst
@@ -118,7 +122,8 @@ With --from, the command exports a store directory on this machine that no node 
 		Flags: []cli.Flag{&cli.StringFlag{Name: "shard", Usage: "back up only the shard `NAME` (default: all)"},
 			&cli.StringFlag{Name: "from", Usage: "read the unused store directory `DIR` instead of the running store"}},
 		Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error {
-			open, err := backupSource(o, c)
+			var incomplete error
+			open, err := backupSource(o, c, &incomplete)
 			if err != nil {
 				return err
 			}
@@ -131,19 +136,20 @@ With --from, the command exports a store directory on this machine that no node 
 				defer from.Close()
 				err = f.verify(o, io.TeeReader(from, to), "backing up")
 				if errors.Is(err, storebackup.ErrTruncated) {
-					err = fmt.Errorf("%w: the node stopped sending the backup; see the node's log, and try again", err)
+					err = fmt.Errorf("%w: the node stopped sending the backup, which it also does when it finds damage; see pushctl status, and try again", err)
 				}
 				return err
 			}
 			if f.File == "-" {
-				return download(o.Data())
+				err := download(o.Data())
+				return cmp.Or(err, incomplete)
 			}
 			if err := o.WriteFile(f.File, app.Private, download); err != nil {
 				return err
 			}
-			return o.Print(app.One(f, func() []string {
+			return cmp.Or(o.Print(app.One(f, func() []string {
 				return []string{table.Safe(f.File) + " written, " + units.Bytes(f.Bytes), contents(f.Counts)}
-			}))
+			})), incomplete)
 		}),
 	}
 }

@@ -65,7 +65,8 @@ func useFrom(f *app.Fleet, c *cli.Context, change keeperapi.StoresChange) error 
 	if err != nil {
 		return err
 	}
-	file, err := exportBeside(c.Context, f.Options, c.String("from"))
+	var incomplete error
+	file, err := exportBeside(c.Context, f.Options, c.String("from"), &incomplete)
 	if err != nil {
 		return fmt.Errorf("%w; nothing was changed", err)
 	}
@@ -88,18 +89,18 @@ func useFrom(f *app.Fleet, c *cli.Context, change keeperapi.StoresChange) error 
 	if err != nil {
 		return app.Partial(fmt.Errorf("the new store is recorded, but lacks the messages (%w): once pushctl store shows it in sync, run %s", err, finish))
 	}
-	return os.Remove(file.Name())
+	return errors.Join(os.Remove(file.Name()), incomplete)
 }
 
-// exportBeside exports a store directory to a new file beside it, and opens that file.
-func exportBeside(ctx context.Context, o *app.Options, dir string) (*os.File, error) {
+// exportBeside exports a store directory to a new file beside it, and opens that file. For incomplete, see exportDirectory.
+func exportBeside(ctx context.Context, o *app.Options, dir string, incomplete *error) (*os.File, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
 		return nil, err
 	}
 	f := backupFile{File: fmt.Sprintf("%s.%d.backup", dir, time.Now().Unix())}
 	err = o.WriteFile(f.File, app.Private, func(to io.Writer) error {
-		from, err := exportDirectory(ctx, o, dir)
+		from, err := exportDirectory(ctx, o, dir, incomplete)
 		if err != nil {
 			return err
 		}

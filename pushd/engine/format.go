@@ -14,6 +14,7 @@ type Format interface {
 	HasClusterState(root string) bool
 	MakeStandalone(root string) error
 	FindDamage(root string, replica bool, proceed func() bool) map[string]error
+	VerifyBlock(path string) (stream string, damage error)
 	RecordStop(root string) error
 	FindMissing(root string) map[string]error
 	ForgetStop(root string) error

@@ -40,6 +40,8 @@ type Integrity struct {
 	files
 	damage      damage
 	checkpoints checkpoints
+	reads       reads
+	verifying   sync.Mutex
 
 	// Only the checks of an open store use these fields.
 	server    *natsServer
@@ -50,11 +52,16 @@ type Integrity struct {
 
 // start begins to check the open streams in dir. existing has a replica's streams from before the server's start.
 func (in *Integrity) start(tasks *sync.WaitGroup, dir string, existing []string) {
+	in.reads.failed, in.reads.unrecorded = map[string]failedBlock{}, map[string]bool{}
 	tasks.Go(func() { in.scrub(dir) })
+	tasks.Go(func() { in.watchReads(dir) })
+	if err := in.answerDamage(); err != nil {
+		in.log.Warn("cannot respond when other nodes ask whether this copy of the store is damaged", "err", err)
+	}
 	if in.replicated() {
 		tasks.Go(func() { in.watchOpening(dir, existing) })
-		if err := errors.Join(in.answerDamage(), in.answerAbsent()); err != nil {
-			in.log.Warn("cannot respond when other replicas ask whether this replica is damaged or complete", "err", err)
+		if err := in.answerAbsent(); err != nil {
+			in.log.Warn("cannot respond when other replicas ask whether this replica is complete", "err", err)
 		}
 		return
 	}
@@ -187,6 +194,8 @@ func (in *Integrity) addMarked(found map[string]error) {
 
 // verify checks the running store. proceed is called before each block.
 func (in *Integrity) verify(dir string, proceed func() bool) {
+	in.verifying.Lock()
+	defer in.verifying.Unlock()
 	complete := true
 	found := in.store.Format.FindDamage(dir, in.replicated(), func() bool {
 		complete = proceed()
@@ -226,7 +235,7 @@ func (in *Integrity) logUnrecorded(err error) {
 func (in *Integrity) scrub(dir string) {
 	wait := func(d time.Duration) bool { return in.ended.wait(time.After(d)) }
 	for pause := scrubFirst; wait(pause); pause = scrubEvery {
-		in.verify(dir, func() bool { return wait(scrubPause) })
+		in.verify(dir, func() bool { return in.reads.waiting.Load() || wait(scrubPause) })
 	}
 }
 
@@ -279,11 +288,14 @@ func (in *Integrity) othersHave(ctx context.Context, c *nats.Conn, stream string
 
 func damageSubject(node string) string { return "push.damage." + hex.EncodeToString([]byte(node)) }
 
-// answerDamage tells the other replicas whether a stream is damaged here: an empty reply means no.
+// answerDamage tells other nodes whether a read of a stream can skip a record here: an empty reply means no. A single
+// store has recorded the loss of the records that it has removed, and nothing can bring them back.
 func (in *Integrity) answerDamage() error {
 	return in.transport.subscribe(damageSubject(in.node), func(m *nats.Msg) {
 		var reply []byte
-		if in.damage.list()[string(m.Data)] != nil {
+		stream := string(m.Data)
+		failed, _ := in.checkReads() // watchReads reports the error
+		if slices.Contains(failed, stream) || in.replicated() && in.damage.list()[stream] != nil {
 			reply = []byte("damaged")
 		}
 		_ = m.Respond(reply) // the other node asks again

@@ -4,11 +4,16 @@ package inbox_test
 
 import (
 	"bytes"
+	"errors"
+	"io"
 	"os"
 	"path/filepath"
+	"runtime"
+	"strings"
 	"sync/atomic"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/store/inboxtest"
 	"github.com/pushfleet/pushfleet/pushd/store/msglog"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
@@ -143,4 +148,38 @@ func TestReopenedStoreReportsANewLoss(t *testing.T) {
 		t.Error("the connected clients do not read again")
 	}
 	expectOneGap(x, position)
+}
+
+func TestReadOfADamagedRecordFailsABackupAndIsAGap(t *testing.T) {
+	t.Parallel()
+	f := func(t *testing.T, s *inboxtest.Server, dirs ...string) {
+		x := inboxtest.OpenWith(t, s, func(c *inboxtest.Config) { c.Streams.Replicas = len(dirs) }, "inbox.timeout", "30s")
+		position := x.Store("ann", "", "first").Seq
+		x.Store("ann", "", "second")
+		for range 12 { // so that the block is no longer the one that the server writes to
+			x.Store("bob", "", strings.Repeat("x", 1<<20-1000))
+		}
+		x.Await("a backup of the intact store", func() bool { return x.Maintenance.Backup(t.Context(), io.Discard) == nil })
+		for _, dir := range dirs {
+			damage(t, &inboxtest.Server{Dir: dir}, "second")
+		}
+		x.Await("a backup that reads the disk", func() bool {
+			runtime.GC() // the server keeps a block in memory until then
+			var backup bytes.Buffer
+			err := x.Maintenance.Backup(t.Context(), &backup)
+			if err == nil && !bytes.Contains(backup.Bytes(), []byte("second")) {
+				t.Fatal("a backup without the message has succeeded")
+			}
+			return errors.Is(err, engine.ErrDamaged)
+		})
+		x.Await("the loss", func() bool { return x.Log.Lost().NeedsGap(position) })
+	}
+	t.Run("one replica", func(t *testing.T) {
+		s := inboxtest.NewServer(t)
+		f(t, s, s.Dir)
+	})
+	t.Run("three replicas", func(t *testing.T) {
+		s, _, dirs := inboxtest.NewReplicas(t, 8<<30, 8<<30, 8<<30)
+		f(t, s, dirs...)
+	})
 }

@@ -3,6 +3,7 @@ package maintenance
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"strconv"
 	"strings"
@@ -11,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/internal/storebackup"
+	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/cleaner"
 	"github.com/pushfleet/pushfleet/pushd/store/provision"
@@ -32,13 +34,17 @@ var sideStreams = []struct {
 }
 
 // Backup writes the whole store to w while it stays in use. The backup has all that was stored
-// before the call. It fails with a *streams.PausedError while the store is paused.
+// before the call. It fails with a *streams.PausedError while the store is paused, and with engine.ErrDamaged if a
+// record may be missing.
 func (op *Operator) Backup(ctx context.Context, w io.Writer) error {
 	before, err := op.client.LeaderInfo(ctx, streams.Messages)
 	if err != nil {
 		return err
 	}
 	if err := streams.PauseOf(before); err != nil {
+		return err
+	}
+	if err := op.checkReads(ctx); err != nil { // while an error can still reach the caller
 		return err
 	}
 	h := storebackup.Header{Created: time.Now().UTC(), Node: op.config.Node, Records: before.State.Msgs}
@@ -82,6 +88,9 @@ func (op *Operator) Backup(ctx context.Context, w io.Writer) error {
 		case streams.PauseOf(now) != nil || streams.RestoredOf(now) != streams.RestoredOf(before) || now.Config.FirstSeq != before.Config.FirstSeq:
 			return errors.New("the store was paused or replaced during the backup")
 		case round == 2:
+			if err := op.checkReads(ctx); err != nil {
+				return err
+			}
 			return out.Close()
 		}
 		if err := op.scanMessages(ctx, after, now.State.LastSeq, write); err != nil {
@@ -89,6 +98,23 @@ func (op *Operator) Backup(ctx context.Context, w io.Writer) error {
 		}
 		after = now.State.LastSeq
 	}
+}
+
+// checkReads fails if a read of a stream may have skipped a damaged record. Only embedded servers can tell.
+func (op *Operator) checkReads(ctx context.Context) error {
+	if op.client.External {
+		return nil
+	}
+	for _, stream := range []string{streams.Messages, streams.Acks, streams.Follows, streams.Jobs} {
+		info, err := op.client.LeaderInfo(ctx, stream)
+		if err != nil {
+			return err
+		}
+		if node, err := engine.CheckReads(ctx, op.client.Conn, info); err != nil {
+			return fmt.Errorf("a backup could lack records of %s on node %s: %w", stream, node, err)
+		}
+	}
+	return nil
 }
 
 // surplusOf returns the messages beyond inbox.messages_max that a log with this state may still have.

@@ -32,6 +32,17 @@ func (f Format) FindDamage(root string, replica bool, proceed func() bool) map[s
 	return found
 }
 
+// VerifyBlock returns the stream of a block, and the damage of its complete records. The server may be running.
+func (Format) VerifyBlock(path string) (stream string, damage error) {
+	var buffer bytes.Buffer
+	for range 2 { // the server may have written during the first read
+		if _, damage = verifyFile(path, &buffer, func([]byte) bool { return true }); damage == nil {
+			break
+		}
+	}
+	return filepath.Base(filepath.Dir(filepath.Dir(path))), damage
+}
+
 // findDamage is FindDamage for the folder of one stream or Raft group.
 func findDamage(folder string, replica bool, proceed func() bool) error {
 	paths := blockPaths(folder)

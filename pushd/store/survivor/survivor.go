@@ -63,11 +63,18 @@ func writeBackup(ctx context.Context, node, inbox, dir string, log *slog.Logger)
 		return err
 	}
 	defer os.Remove(partial)
-	if err := errors.Join(Export(ctx, node, inbox, filepath.Join(dir, "scratch"), file, log), file.Sync(), file.Close()); err != nil {
+	err = Export(ctx, node, inbox, filepath.Join(dir, "scratch"), file, log)
+	if errors.Is(err, ErrIncomplete) { // the store has logged the loss, and a recovery gives all clients a gap
+		err = nil
+	}
+	if err := errors.Join(err, file.Sync(), file.Close()); err != nil {
 		return err
 	}
 	return errors.Join(os.Rename(partial, filepath.Join(dir, "store.backup")), durable.SyncDir(dir))
 }
+
+// ErrIncomplete is returned by Export after it has written a valid backup of what is intact.
+var ErrIncomplete = errors.New("the directory is damaged, so the backup lacks the damaged records")
 
 // Export writes a backup of a directory that no node serves. It works on a copy in scratch, because a server changes
 // the files that it opens. node may be empty unless the directory is a replica of release 0.4.0 or earlier.
@@ -98,5 +105,9 @@ func export(ctx context.Context, s *engine.Store, w io.Writer, log *slog.Logger)
 	if err != nil {
 		return err
 	}
-	return maintenance.New(client, nil, maintenance.Config{Node: name}).Backup(ctx, w) // a backup needs only the client
+	err = maintenance.New(client, nil, maintenance.Config{Node: name}).Backup(ctx, w) // a backup needs only the client
+	if err == nil && e.DamageCount() > 0 {
+		return ErrIncomplete
+	}
+	return err
 }

@@ -59,6 +59,9 @@ func storeError(err error) error {
 	if paused, ok := errors.AsType[*streams.PausedError](err); ok {
 		return refuse(http.StatusConflict, "store_paused", "%s", paused)
 	}
+	if errors.Is(err, engine.ErrDamaged) {
+		return refuse(http.StatusServiceUnavailable, "store_failed", "%s; try again when the node has rebuilt its replica, or, with --inbox 1, restore an earlier backup or restart the node, which gives up the damaged records", err)
+	}
 	if _, described := errors.AsType[*pushdapi.Error](err); described || err == nil {
 		return err
 	}
