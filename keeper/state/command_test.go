@@ -132,7 +132,7 @@ func TestRestoreRefusesDamage(t *testing.T) {
 	s := New()
 	must(t, s, Command{Op: OpJoin, At: start, Body: joinOf("gw-1", nil, fleetSchema(), 1000)})
 	before := snapshot(t, s)
-	for _, bad := range []string{"", "{}", `{"format":9}`, before[:len(before)-1], strings.Replace(before, `"id":"gw-1"`, `"id":"gw-2"`, 1),
+	for _, bad := range []string{"", "{}", fmt.Sprintf(`{"format":%d}`, Version+1), before[:len(before)-1], strings.Replace(before, `"id":"gw-1"`, `"id":"gw-2"`, 1),
 		strings.Replace(before, `"type":"int"`, `"type":"odd"`, 1)} {
 		if err := s.Restore([]byte(bad)); err == nil {
 			t.Errorf("%.40q was restored", bad)

@@ -176,6 +176,7 @@ func TestProblemsAreFoundAndSaidWell(t *testing.T) {
 	f("--cors-allow-origins shop.example", "https://shop.example")
 	f("--cors-allow-origins https://shop.example/app", "without a path")
 	f("--cors-allow-origins https://*.example", "* for any")
+	f("--presence-groups *:doc:*", "presence.groups", "*:doc:*")
 	f("--knob queue.bytes_max", "NAME=VALUE")
 	f("--tls-cert /short --tls-key /short", "--listen-tls IP:PORT")
 	f("--listen-tls 127.0.0.1:1", "0 certificates and 0 keys")

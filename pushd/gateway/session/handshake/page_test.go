@@ -79,7 +79,7 @@ func TestPingsThatPagesSee(t *testing.T) {
 
 // A client learns how long its token lasts without reading it.
 func TestClientIsToldWhenItsTokenEnds(t *testing.T) {
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Access.Verifier = sessiontest.Tokens{} })
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Access.Verifier = sessiontest.Tokens{} }, "groups.open", "on")
 	brief := func(d time.Duration) string { return "brief-" + time.Now().UTC().Add(d).Format(time.RFC3339Nano) }
 	f := func(told sessiontest.Frame, least, most time.Duration) {
 		t.Helper()
