@@ -28,7 +28,8 @@ func TestTokens(t *testing.T) {
 	f.open(teewire.Open{Conn: 1, Users: []string{"a", "b"}, Groups: []string{"g"}})
 	f.open(teewire.Open{Conn: 2, Users: []string{"c"}, Groups: []string{"h"}, Proto: push.ProtoSSE})
 	f.in(1, `{"type":"login","user":"d"}`)
-	n.Eventually("users and groups", func(s *pushdapi.Stats) bool { return s.Users == 8 && s.Groups == 2 })
+	f.in(1, `{"type":"bind","group":"subscribed"}`)
+	n.Eventually("users and groups", func(s *pushdapi.Stats) bool { return s.Users == 8 && s.Groups == 3 })
 	for _, name := range []string{"a", "b", "c", "d", "a~2", "b~2", "c~2", "d~2"} {
 		if len(user(t, n, name).Sessions) != 1 {
 			t.Errorf("%s is not there", name)

@@ -34,7 +34,7 @@ type Login struct {
 
 // Sign returns a token.
 func (s Signer) Sign(l Login) string {
-	claims := map[string]any{"sub": l.Users[0], "exp": time.Now().Add(tokenLasts).Unix(), "publishes": []string{"*"}} // as with --auth none
+	claims := map[string]any{"sub": l.Users[0], "exp": time.Now().Add(tokenLasts).Unix(), "binds": []string{"*"}, "publishes": []string{"*"}} // as with --auth none
 	for name, value := range map[string]string{"aud": s.Audience, "iss": s.Issuer, teewire.KeyClaim: l.Key} {
 		if value != "" {
 			claims[name] = value
