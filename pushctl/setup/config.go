@@ -119,8 +119,6 @@ func (h *host) nodeConfig(e *keeperapi.Enrolled) string {
 	if fleet["auth.jwt.issuer"] == nil {
 		t.set("issuer", e.Settings.JWTIssuer)
 	}
-	t.table("knobs")
-	t.set(`"groups.open"`, "off")
 	return t.String()
 }
 

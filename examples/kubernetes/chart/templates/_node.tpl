@@ -4,7 +4,7 @@
 {{- $part := list $ "pushd" }}
 {{- $clients := $.Values.clients }}
 {{- $copies := ternary 0 (int $.Values.store.replicas) $gateway }}
-{{- $knobs := dict "groups.open" "off" "memory.message_bytes_max" (printf "%dMiB" (div $values.memoryMiB 4)) "inbox.cache_bytes_max" (printf "%dMiB" (div $values.memoryMiB 16)) }}
+{{- $knobs := dict "memory.message_bytes_max" (printf "%dMiB" (div $values.memoryMiB 4)) "inbox.cache_bytes_max" (printf "%dMiB" (div $values.memoryMiB 16)) }}
 {{- with $ -}}
 containers:
   - name: pushd
