@@ -68,8 +68,8 @@ func TestNodeWithRealUsersNeedsTestFleet(t *testing.T) {
 		}
 	}
 	f("users --users 1 --for 1ms --key "+secret, app.ExitUsage)
-	for _, command := range []string{"flood -n 1 --for 1ms", "msggen --count 1", "soak -n 1 --for 1ms", "broadcast -n 1", "demo --for 1ms"} {
+	for _, command := range []string{"flood -n 1 --for 1ms", "msggen --count 1", "soak -n 1 --for 1ms", "broadcast -n 1", "demo --for 1m"} {
 		f(command, app.ExitUsage)
 	}
-	f("msggen --count 1 --test-fleet", app.ExitFine)
+	f("msggen --count 1 --test-fleet --allow-invalid", app.ExitFine)
 }

@@ -40,7 +40,7 @@ func TestANoisyApplicationHarmsNoOther(t *testing.T) {
 	n := testnode.Start(t, func(c *testnode.Config) {
 		c.Apps, c.Events.SecretFile = []string{"shop=" + url + "/nobody", "chat=" + url + "/chat"}, file
 		c.Auth, c.JWT.HS256SecretFile = "jwt", file
-		maps.Copy(c.Knobs, map[string]string{"app.shop.conns_max": "2", "app.shop.queue_bytes_max": "64KiB", "app.shop.up_rate_max": "1", "memory.message_bytes_max": "1MiB"})
+		maps.Copy(c.Knobs, map[string]string{"groups.open": "on", "app.shop.conns_max": "2", "app.shop.queue_bytes_max": "64KiB", "app.shop.up_rate_max": "1", "memory.message_bytes_max": "1MiB"})
 	})
 	as := func(user string) string {
 		token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": user, "exp": 4e9, "logins": []string{"chat:ann"}}).SignedString([]byte(secret))

@@ -148,7 +148,7 @@ func TestClientsPublishWithinLimits(t *testing.T) {
 // A client gets its list again when the join and leave frames do not add up to it.
 func TestMemberListsRecover(t *testing.T) {
 	t.Parallel()
-	n := roomNode(t, "presence.users_max", "2")
+	n := roomNode(t, "presence.users_max", "2", "groups.open", "on")
 	ann := visit(t, n, claims{"sub": "ann"})
 	ann.ask("no_presence", `"type":"bind","group":"hall","members":true`)
 	ann.ask(`"ok"`, `"type":"bind","group":"room:1","members":true`)

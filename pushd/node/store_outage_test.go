@@ -80,7 +80,10 @@ func TestNodeThatStartsWhileTheStoreIsDownRefusesStoredMessages(t *testing.T) {
 		t.Fatal(err)
 	}
 	last.Eventually("the outage has ended with the removal", func(s *pushdapi.Stats) bool { return !reportsOutage(s) })
-	waitFor(t, "the node accepts stored messages again", func() bool { return send(last) == nil })
+	waitFor(t, "the node says that there is no store", func() bool {
+		refusal, ok := errors.AsType[*pushdapi.Error](send(last))
+		return ok && refusal.Code == "no_inbox"
+	})
 }
 
 func TestNodeReportsAStoreThatItDoesNotUse(t *testing.T) {

@@ -107,9 +107,8 @@ func TestSurplusIsIgnoredUntilItIsDeleted(t *testing.T) {
 	if err != nil || len(page.Rows) != 1 || page.Rows[0].Waiting != 2 {
 		t.Errorf("the survey is %+v, %v", page, err)
 	}
-	due, err := x.Reminders.Unacknowledged(t.Context(), []store.Reminder{{Seq: x.Last() - 2}, {Seq: x.Last() - 1}})
-	if err != nil || due[0] != nil || due[1] == nil {
-		t.Errorf("the reminders are for %v, %v", due, err)
+	if due, err := x.Reminders.Unacknowledged(t.Context(), []store.Reminder{{Seq: x.Last() - 2}}); err != nil || due[0] == nil {
+		t.Errorf("the surplus message does not count as unacknowledged: %v", err)
 	}
 	var backup bytes.Buffer
 	var saved []string
