@@ -106,7 +106,7 @@ func names(prefix string, n int) []string {
 }
 
 // neverReads fills the queues of clients that do not read: half with messages
-// that may be dropped, half with such that may not.
+// that may be dropped, half with a class whose policy on this node is to disconnect.
 func neverReads(ctx context.Context, a *arena) {
 	loose, strict := names("loose-", 20), names("strict-", 20)
 	for _, u := range append(loose, strict...) {
@@ -114,7 +114,7 @@ func neverReads(ctx context.Context, a *arena) {
 	}
 	var wg sync.WaitGroup
 	wg.Go(func() { a.feed(ctx, "normal", loose...) })
-	wg.Go(func() { a.feed(ctx, "stored", strict...) })
+	wg.Go(func() { a.feed(ctx, "volatile", strict...) })
 	wg.Wait()
 }
 

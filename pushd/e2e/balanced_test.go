@@ -97,7 +97,7 @@ func startBalancedFleet(t *testing.T, command balancer) *balancedFleet {
 	// Addresses of their own keep other tests from taking the ports of a node while it restarts.
 	network := fmt.Sprintf("127.%d.%d.", 64+rand.IntN(128), rand.IntN(256))
 	common := append(pusherApps(t, ""), "--keeper", testkeeper.Start(t, 1, nil).Addresses()[0], "--inbox", "3", "--loops", "2", "--knob", "drain.window=5s",
-		"--auth", "jwt", "--auth-jwt-hs256-secret-file", writeConfig(t, dir, "secret", balancedSecret), "--cors-allow-origins", "*",
+		"--auth", "jwt", "--auth-jwt-hs256-secret-file", writeConfig(t, dir, "secret", balancedSecret), "--cors-allow-origins", "*", "--knob", "groups.public="+subscribedGroup,
 		"--events-fleet", "--events-url", hooks.URL, "--events-secret-file", writeConfig(t, dir, "hook", "whsec_%s", strings.Repeat("abcd", 10)))
 	for i := range f.flags {
 		host := fmt.Sprint(network, i+1)

@@ -265,7 +265,8 @@ func TestHAProxyEndsRequestsByAnEmptyFrame(t *testing.T) {
 // turned away, and a header from an address that is not trusted too.
 func TestProxyHeaderIsDemanded(t *testing.T) {
 	t.Parallel()
-	n := startPushd(t, "--listen-proxy", "127.0.0.1:0", "--proxy-trusted", "127.0.0.77")
+	n := startPushd(t, "--listen-proxy", "127.0.0.1:0", "--proxy-trusted", "127.0.0.77",
+		"--auth", "jwt", "--auth-jwt-hs256-secret-file", writeConfig(t, shortDir(t), "secret", balancedSecret))
 	f := func(source, first string) {
 		t.Helper()
 		before := closedBy(t, n.API, "proxy")

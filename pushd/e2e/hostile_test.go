@@ -58,7 +58,7 @@ const goodClients = 200
 // messages per second. They lose nothing, the node stays within its budget and
 // says what happened. What the attack costs them in time is only told.
 func TestHostileClients(t *testing.T) {
-	n := startPushd(t, "--knob", "handshake.timeout=1s", "--knob", "handshake.pending_max=2000", "--knob", "close.wait=1s",
+	n := startPushd(t, "--knob", "handshake.timeout=1s", "--knob", "handshake.pending_max=2000", "--knob", "close.wait=1s", "--knob", "queue.volatile.policy=disconnect",
 		"--knob", "memory.message_bytes_max="+itoa(messageBudget), "--knob", "conns.buffer_bytes_max="+itoa(bufferBudget))
 	a := &arena{t: t, node: n}
 	a.good = startHerd(t, n.client[0], swarm.Options{Conns: goodClients,

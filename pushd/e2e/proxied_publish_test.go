@@ -62,7 +62,8 @@ func TestPublishThroughDefaultProxies(t *testing.T) {
 	for name, proxy := range map[string]defaultProxy{"nginx": defaultNginx, "HAProxy": defaultHAProxy, "Caddy": defaultCaddy, "Traefik": defaultTraefik} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			n := startPushd(t, append(publishTokenFlags(t), "--auth", "none", "--api", "127.0.0.1:0", "--api-on-client-port", "--knob", "queue.bytes_max=4MiB")...)
+			n := startPushd(t, append(publishTokenFlags(t), "--auth", "jwt", "--auth-jwt-hs256-secret-file", writeConfig(t, shortDir(t), "secret", balancedSecret),
+				"--api", "127.0.0.1:0", "--api-on-client-port", "--knob", "queue.bytes_max=4MiB")...)
 			clients := proxy.start(t, n.client[0])
 			for port, front := range map[string]string{"client-port": clients, "api-port": proxy.start(t, n.apiAddress())} {
 				url := "http://" + pacedLink(t, front)
@@ -104,9 +105,9 @@ func publishAndReceive(t *testing.T, n *process, b backEnd, url, clients string)
 }
 
 // receiver connects a user with a WebSocket, and returns a function that reads the data of the next message.
-func receiver(t testing.TB, address, user string) (next func() string) {
+func receiver(t *testing.T, address, user string) (next func() string) {
 	t.Helper()
-	c, early, _, err := ws.Dial(t.Context(), "ws://"+address+"/connect?user="+user)
+	c, early, _, err := ws.Dial(t.Context(), "ws://"+address+connectPath(t, user))
 	if err != nil {
 		t.Fatal(err)
 	}
