@@ -50,7 +50,7 @@ func SignToken(secret []byte, c Claims) (string, error) {
 		Logins    []string `json:"logins,omitempty"`
 		Publishes []string `json:"publishes,omitempty"`
 		SID       string   `json:"sid,omitempty"`
-	}{c.User, common{expiry(c.TTL), c.Info, c.Audience, c.Issuer}, c.Groups, append([]string{}, c.Binds...), c.Logins, c.Publishes, c.SID})
+	}{c.User, common{issuedNow(), expiry(c.TTL), c.Info, c.Audience, c.Issuer}, c.Groups, append([]string{}, c.Binds...), c.Logins, c.Publishes, c.SID})
 }
 
 // SubscriptionClaims say which user may join which group.
@@ -75,16 +75,20 @@ func SignSubscriptionToken(secret []byte, c SubscriptionClaims) (string, error) 
 		common
 		Publish bool   `json:"publish,omitempty"`
 		Member  string `json:"member,omitempty"`
-	}{c.Group, c.User, common{expiry(cmp.Or(c.TTL, time.Minute)), c.Info, c.Audience, c.Issuer}, c.Publish, c.Member})
+	}{c.Group, c.User, common{issuedNow(), expiry(cmp.Or(c.TTL, time.Minute)), c.Info, c.Audience, c.Issuer}, c.Publish, c.Member})
 }
 
 // common is the claims that both kinds of tokens have.
 type common struct {
-	Exp  int64  `json:"exp"`
-	Info any    `json:"member_info,omitempty"`
-	Aud  string `json:"aud,omitempty"`
-	Iss  string `json:"iss,omitempty"`
+	Iat  float64 `json:"iat"`
+	Exp  int64   `json:"exp"`
+	Info any     `json:"member_info,omitempty"`
+	Aud  string  `json:"aud,omitempty"`
+	Iss  string  `json:"iss,omitempty"`
 }
+
+// issuedNow has milliseconds, so that a token counts as later than a revocation in the same second.
+func issuedNow() float64 { return float64(time.Now().UnixMilli()) / 1000 }
 
 func expiry(ttl time.Duration) int64 { return time.Now().Add(ttl + time.Second - 1).Unix() }
 

@@ -79,6 +79,8 @@ type UserInfo struct {
 	Replay     int `json:"replay"` // messages held for resumption
 	// BarredSeconds is how long the user is still to stay away.
 	BarredSeconds float64 `json:"barred_seconds,omitempty"`
+	// Revocations are those that have not been lifted, the latest first.
+	Revocations []Revocation `json:"revocations,omitempty" added:"9"`
 	// DroppedBy counts messages to the user that were dropped before they were
 	// routed to a connection, by reason, as long as the node remembers.
 	DroppedBy map[string]uint64 `json:"dropped_by,omitempty"`

@@ -23,12 +23,13 @@ const (
 	KindCertificate = "certificate"
 	KindClock       = "clock"
 	KindProbe       = "probe"
-	KindIncident    = "incident" // harm to users: its start, its end, and acknowledgements
+	KindRevocation  = "revocation" // calls that take rights or data back, and removed signing keys
+	KindIncident    = "incident"   // harm to users: its start, its end, and acknowledgements
 )
 
 // Kinds lists all kinds of events.
 func Kinds() []string {
-	return []string{KindNode, KindUpgrade, KindDrain, KindKnob, KindToken, KindKeeper, KindStore, KindLink, KindPartitions, KindCertificate, KindClock, KindProbe, KindIncident}
+	return []string{KindNode, KindUpgrade, KindDrain, KindKnob, KindToken, KindRevocation, KindKeeper, KindStore, KindLink, KindPartitions, KindCertificate, KindClock, KindProbe, KindIncident}
 }
 
 // Event is one change.

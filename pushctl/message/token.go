@@ -82,7 +82,7 @@ func claimsOf(c *cli.Context) (jwt.MapClaims, error) {
 		return nil, app.Usagef("--for %s: expected a positive duration, for example 1h", c.Duration("for"))
 	}
 	now := time.Now()
-	claims := jwt.MapClaims{"sub": c.String("sub"), "iat": now.Unix(), "exp": now.Add(c.Duration("for")).Unix()}
+	claims := jwt.MapClaims{"sub": c.String("sub"), "iat": float64(now.UnixMilli()) / 1000, "exp": now.Add(c.Duration("for")).Unix()}
 	if c.IsSet("join") {
 		if c.String("join") == "" || c.IsSet("for") && c.Duration("for") > 15*time.Minute {
 			return nil, app.Usagef("token: --join needs a group name; with --join, --for can be at most 15m")

@@ -83,7 +83,7 @@ func fit(e *timeline.Entry, s suspicion) float64 {
 	before := s.since.Sub(e.At)
 	score := map[string]float64{timeline.KindKnob: 4, timeline.KindUpgrade: 2, timeline.KindCertificate: 2, timeline.KindToken: 1,
 		timeline.KindDrain: 1, timeline.KindClock: 1, timeline.KindNode: 0.5}[e.Kind]
-	if score == 0 && e.By != "" && e.Kind != timeline.KindIncident {
+	if score == 0 && e.By != "" && e.Kind != timeline.KindIncident && e.Kind != timeline.KindRevocation {
 		score = 1
 	}
 	if before < -changesLag || before > changesSpan || additions.MatchString(e.Text) {

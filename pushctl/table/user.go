@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,10 +15,11 @@ import (
 
 // Whereabouts is a user on all nodes.
 type Whereabouts struct {
-	User          string              `json:"user"`
-	Online        bool                `json:"online"`
-	BarredSeconds float64             `json:"barred_seconds,omitempty"`
-	Nodes         []pushdapi.UserInfo `json:"nodes"` // that know the user
+	User          string                `json:"user"`
+	Online        bool                  `json:"online"`
+	BarredSeconds float64               `json:"barred_seconds,omitempty"`
+	Revocations   []pushdapi.Revocation `json:"revocations,omitempty" added:"9"`
+	Nodes         []pushdapi.UserInfo   `json:"nodes"` // that know the user
 	// UnansweredNodes are those of which nothing is known.
 	UnansweredNodes []string `json:"unanswered_nodes,omitempty"`
 	Stored          *Stored  `json:"stored,omitempty"` // of a user without a connection, or with History
@@ -63,7 +65,10 @@ func Gather(user string, answers []*pushdapi.UserInfo) *Whereabouts {
 	}
 	for _, a := range answers {
 		here := *a
-		here.Elsewhere, here.UnansweredNodes = nil, nil
+		if len(a.Revocations) > len(w.Revocations) {
+			w.Revocations = a.Revocations
+		}
+		here.Elsewhere, here.UnansweredNodes, here.Revocations = nil, nil, nil
 		here.Online = len(a.Sessions)+a.Unanswered > 0
 		by[a.Node] = here
 	}
@@ -113,6 +118,7 @@ func User(w *Whereabouts, now time.Time, wide bool, st Style) []string {
 	if w.BarredSeconds > 0 {
 		notes = append(notes, "banned for another "+units.Seconds(w.BarredSeconds))
 	}
+	notes = append(notes, revocationNotes(w.Revocations, now)...)
 	if len(w.UnansweredNodes) > 0 {
 		notes = append(notes, "no response from "+Safe(strings.Join(w.UnansweredNodes, ", "))+": connections there are not shown")
 	}
@@ -131,4 +137,19 @@ func User(w *Whereabouts, now time.Time, wide bool, st Style) []string {
 		lines = append(append(lines, ""), userHistory(w.History, now, wide, st)...)
 	}
 	return lines
+}
+
+// revocationsShown limits the lines about revocations to the latest.
+const revocationsShown = 10
+
+func revocationNotes(all []pushdapi.Revocation, now time.Time) (notes []string) {
+	for _, r := range all[:min(len(all), revocationsShown)] {
+		what := map[string]string{pushdapi.RevokedBan: "banned", pushdapi.RevokedLogin: "a login ended", pushdapi.RevokedTokens: "rights changed",
+			pushdapi.RevokedGroup: "removed from " + Safe(r.Group), pushdapi.RevokedErasure: "erased"}[r.Kind]
+		notes = append(notes, fmt.Sprintf("revoked for earlier tokens: %s %s ago", cmp.Or(what, Safe(r.Kind)), units.Seconds(max(0, now.Sub(r.At).Round(time.Second).Seconds()))))
+	}
+	if more := len(all) - revocationsShown; more > 0 {
+		notes = append(notes, units.Plural(more, "earlier revocation")+" not shown: add -o json")
+	}
+	return notes
 }

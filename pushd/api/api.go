@@ -23,6 +23,7 @@ type Server struct {
 	// SetMember records in the store that a back end has added a user to a group, or removed them. It is nil if clients
 	// do not authenticate.
 	SetMember func(ctx context.Context, user, group string, in bool) error
+	Revoked   Tally
 	// OnRefusal is told for which application and which users a refused message was meant. It may be nil.
 	OnRefusal func(token, app string, users []string)
 

@@ -1,13 +1,17 @@
 package api
 
 import (
+	"encoding/json"
 	"errors"
 	"net/http"
+	"net/url"
 	"path"
 	"slices"
 
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
@@ -41,14 +45,35 @@ func (p *Server) follow(w http.ResponseWriter, r *http.Request, user, group stri
 	if !p.keeps(w) {
 		return
 	}
-	groups, err := p.broker.Follow(r.Context(), user, group, r.Method == http.MethodPut)
+	in := r.Method == http.MethodPut
+	var unanswered []string
+	if _, removed := p.broker.Router.Revocations.Removal(user, group); in && removed {
+		var lifted pushdapi.Moved
+		text := p.serveItself(r.Context(), http.MethodDelete, "/v1/groups/"+url.PathEscape(group)+"/removals/"+url.PathEscape(user))
+		if json.Unmarshal(text, &lifted) != nil {
+			refuseDisk(w)
+			return
+		}
+		unanswered = lifted.UnansweredNodes
+	}
+	groups, err := p.broker.Follow(r.Context(), user, group, in)
+	var unrecorded error
+	if err == nil && !in {
+		unrecorded = p.recordUnfollow(user, group)
+	}
 	switch {
 	case errors.Is(err, store.ErrFollows), errors.Is(err, store.ErrOtherShard):
 		refuse(w, http.StatusConflict, "follows", err.Error())
 	case err != nil:
 		refuseStore(w)
+	case errors.Is(unrecorded, revocation.ErrFull):
+		refuse(w, http.StatusServiceUnavailable, push.DropMemory.String(), "the follow has ended, but a restore could bring it back: "+unrecorded.Error())
+	case unrecorded != nil:
+		refuseDisk(w)
 	default:
-		p.answerFollows(w, r, user, groups, p.spreadFollows(r, user)...)
+		unanswered = append(unanswered, p.spreadFollows(r, user)...)
+		slices.Sort(unanswered)
+		p.answerFollows(w, r, user, groups, slices.Compact(unanswered)...)
 	}
 }
 

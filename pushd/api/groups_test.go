@@ -1,6 +1,7 @@
 package api
 
 import (
+	"math"
 	"slices"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 )
 
 func TestGroupsAPI(t *testing.T) {
@@ -22,7 +24,7 @@ func TestGroupsAPI(t *testing.T) {
 	f("PUT", "/v1/groups/full/members/ann", 200, `{"connections":0,"refused":"too many groups"}`)
 	f("DELETE", "/v1/groups/full/members/ann", 200, `{"connections":0}`)
 	f("PUT", "/v1/groups/a%2Fb/members/%C3%A9%2F", 200, `{"connections":0}`)
-	if got := r.Router.Orders.Groups("é/"); !slices.Equal(got, []string{"a/b"}) {
+	if got := r.Router.Revocations.Groups("é/"); !slices.Equal(got, []string{"a/b"}) {
 		t.Errorf("é/ is to be in %q, want a/b", got)
 	}
 	f("PUT", "/v1/groups/h/members/ann", 503, `{"code":"memory","error":"the node has reached its limit of membership overrides`)
@@ -52,7 +54,7 @@ func TestBar(t *testing.T) {
 		if code, got := r.call("DELETE", "/v1/users/bob/sessions"+query, ""); code != status || !strings.HasPrefix(got, want) {
 			t.Errorf("%s: %d %s, want %d %s", query, code, got, status, want)
 		}
-		if got := r.Router.Orders.Barred("bob"); got != barred {
+		if got := r.Router.Revocations.BarredFor("bob") > 0; got != barred {
 			t.Errorf("%s: barred %v, want %v", query, got, barred)
 		}
 		if _, got := r.call("GET", "/v1/users/bob", ""); strings.Contains(got, `"barred_seconds":`) != barred {
@@ -74,12 +76,13 @@ func TestEndLogin(t *testing.T) {
 		if code, got := r.call("DELETE", "/v1/users/bob/logins/a%2Fb"+query, ""); code != status || !strings.HasPrefix(got, want) {
 			t.Errorf("%s: %d %s, want %d %s", query, code, got, status, want)
 		}
-		r.Router.Erase("bob") // a ban outlasts an erasure
-		orders := &r.Router.Orders
-		if got := orders.LoginEnded("bob", push.LoginOf("a/b")); got != ended {
+		record := r.Router.Revocations
+		_ = record.Give(new(revocation.Erasure("bob")), 0) // a ban outlasts an erasure
+		refuses := func(user, sid string) bool { return record.Check(user, push.LoginOf(sid), math.MaxInt64) != nil }
+		if got := refuses("bob", "a/b"); got != ended {
 			t.Errorf("%s: ended %v, want %v", query, got, ended)
 		}
-		if orders.Barred("bob") || orders.LoginEnded("bob", push.LoginOf("other")) || orders.LoginEnded("ann", push.LoginOf("a/b")) {
+		if refuses("bob", "other") || refuses("ann", "a/b") {
 			t.Errorf("%s: the ban covers another login", query)
 		}
 	}
@@ -94,8 +97,8 @@ func TestLoginBanOutlastsTheLeeway(t *testing.T) {
 		t.Helper()
 		r := newRig(t)
 		r.call("DELETE", "/v1/users/bob/"+path, "")
-		orders := r.Router.Orders.All()
-		if len(orders) != 1 || orders[0].Left > want || orders[0].Left < want-time.Minute {
+		orders := r.Router.Revocations.Select(func(*revocation.Entry) bool { return true })
+		if len(orders) != 1 || orders[0].Left() > want || orders[0].Left() < want-time.Minute {
 			t.Errorf("%s: got %v, want one ban of %v", path, orders, want)
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
-	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 )
 
 // described is the OpenAPI document.
@@ -53,19 +53,22 @@ func (p *Server) routes() []route {
 		{"GET", "/v1/users/{user}/messages", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, n names) { p.serveHistory(w, r, n.user, false) }},
 		{"DELETE", "/v1/users/{user}/sessions", keeperapi.CallKick, func(w http.ResponseWriter, r *http.Request, n names) {
 			if r.URL.Query().Get("bar") != "" {
-				p.serveBan(w, r, router.Order{User: n.user}, 0)
+				p.serveBan(w, r, "ban", revocation.Ban(n.user), 0)
 			} else {
 				p.serveKick(w, r, n.user)
 			}
 		}},
 		{"DELETE", "/v1/users/{user}/logins/{id}", keeperapi.CallKick, p.serveEndLogin},
+		{"DELETE", "/v1/users/{user}/tokens", keeperapi.CallKick, p.revokeTokens},
+		{"PUT", "/v1/users/{user}/tokens", keeperapi.CallKick, p.restoreTokens},
 		{"GET", "/v1/users/{user}/groups", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, n names) { p.serveFollows(w, r, n.user) }},
 		{"PUT", "/v1/users/{user}/groups/{group}", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.follow(w, r, n.user, n.group) }},
 		{"DELETE", "/v1/users/{user}/groups/{group}", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.follow(w, r, n.user, n.group) }},
 		{"GET", "/v1/groups/{group}/messages", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.serveHistory(w, r, n.group, true) }},
 		{"GET", "/v1/groups/{group}/members", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.serveMembers(w, r, n.group) }},
-		{"PUT", "/v1/groups/{group}/members/{user}", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.move(w, r, n.group, n.user, true) }},
-		{"DELETE", "/v1/groups/{group}/members/{user}", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.move(w, r, n.group, n.user, false) }},
+		{"PUT", "/v1/groups/{group}/members/{user}", keeperapi.CallGroups, p.addMember},
+		{"DELETE", "/v1/groups/{group}/members/{user}", keeperapi.CallGroups, p.removeMember},
+		{"DELETE", "/v1/groups/{group}/removals/{user}", keeperapi.CallGroups, p.liftRemoval},
 	}
 }
 
@@ -142,6 +145,10 @@ func (t *route) allowed(w http.ResponseWriter, r *http.Request, n names) {
 	ofGroup, ofUser := strings.Contains(t.path, "{group}"), strings.Contains(t.path, "{user}")
 	if ofGroup && (!push.GoodName(n.group, push.GroupIDMax) || ofUser && !push.GoodName(n.user, push.UserIDMax)) {
 		refuse(w, http.StatusBadRequest, "bad_field", fmt.Sprintf("group and user names must have 1 to %d bytes of UTF-8 without control characters", push.GroupIDMax))
+		return
+	}
+	if ofUser && t.method != http.MethodGet && len(n.user) > push.UserIDMax {
+		refuse(w, http.StatusBadRequest, "bad_field", fmt.Sprintf("a user name must have at most %d bytes", push.UserIDMax))
 		return
 	}
 	for _, name := range []string{n.group, n.user} {

@@ -257,6 +257,9 @@ func (p *Server) serveUser(w http.ResponseWriter, r *http.Request, u string) {
 		}
 	})
 	p.hideForeign(access.From(r.Context()), &info)
+	if !isFromNode(r) { // every node has the same
+		info.Revocations = p.revocationsOf(access.From(r.Context()), u)
+	}
 	answer(w, http.StatusOK, info)
 }
 

@@ -24,6 +24,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tap"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -49,7 +50,7 @@ type Loops interface {
 // The error is ErrGone, or says why the loop did not respond; a late loop still kicks or moves the connection.
 type Sessions interface {
 	Kick(h push.Handle, reason push.CloseReason) error
-	KickLogin(h push.Handle, user string, login push.Login) error // ErrGone also stands for a connection that stays open
+	Revoke(h push.Handle, e revocation.Entry) error // ErrGone also stands for a connection to which the entry does not apply
 	Move(h push.Handle, group string, in bool) (refused, err error)
 	Members(ctx context.Context, group string) (connections map[string]int, err error) // by user
 	Describe(h push.Handle) (pushdapi.UserConn, error)

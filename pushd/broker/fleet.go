@@ -8,6 +8,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/message"
@@ -37,7 +38,7 @@ type Fleet interface {
 	// Attend reports joins and leaves to the groups' owners; false if this node has never had a peer.
 	Attend([]router.Arrival) bool
 	// SendOrder queues an order on the links to some nodes. A node whose link fails gets it when the link returns.
-	SendOrder(o router.Order, nodes []string)
+	SendOrder(e revocation.Entry, nodes []string)
 }
 
 // announceMax is shorter than the time that other nodes wait for a response of this node.

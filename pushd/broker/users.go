@@ -7,7 +7,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 )
 
 // The methods in this file see and change only this node's connections, apart from Follow, which writes to the
@@ -16,7 +16,7 @@ import (
 // User describes a user's connections.
 func (p *Broker) User(u string) pushdapi.UserInfo {
 	info := pushdapi.UserInfo{User: u, Replay: p.Router.Held(u), Sessions: []pushdapi.UserConn{}, DroppedBy: p.Refused(u),
-		BarredSeconds: p.Router.Orders.BarredFor(u).Seconds()}
+		BarredSeconds: p.Router.Revocations.BarredFor(u).Seconds()}
 	for _, h := range p.Router.Connections(u) {
 		row, err := pushdapi.UserConn{ConnRow: pushdapi.ConnRow{Conn: h.String(), User: u}}, error(nil)
 		if p.Sessions != nil {
@@ -63,56 +63,44 @@ func (p *Broker) kickEach(user string, kick func(push.Handle) error) pushdapi.Ki
 	return k
 }
 
-// SendOrder makes sure that an order reaches the nodes that have not responded to the back end's request.
-func (p *Broker) SendOrder(o router.Order, unanswered []string) {
+// SendOrder makes sure that an entry reaches the nodes that have not responded to the back end's request.
+func (p *Broker) SendOrder(e revocation.Entry, unanswered []string) {
 	if p.Fleet != nil && len(unanswered) > 0 {
-		p.Fleet.SendOrder(o, unanswered)
+		p.Fleet.SendOrder(e, unanswered)
 	}
 }
 
-// ApplyBan closes the connections of a ban's user or login, unless a later order has replaced the ban.
-func (p *Broker) ApplyBan(o router.Order) pushdapi.Kicked {
-	if p.Router.Orders.Superseded(o) {
+// Revoke applies a revocation to the user's connections, unless a later entry has replaced it. The result counts the
+// connections that were closed, or have left the group.
+func (p *Broker) Revoke(e revocation.Entry) pushdapi.Kicked {
+	if e.Effect != revocation.Revoked || p.Router.Revocations.Superseded(e) {
 		return pushdapi.Kicked{}
 	}
-	if o.Group == "" {
-		return p.Kick(o.User)
-	}
-	if o.Left <= 0 { // the ban of the login is lifted
-		return pushdapi.Kicked{}
-	}
-	return p.kickEach(o.User, func(h push.Handle) error { return p.Sessions.KickLogin(h, o.User, o.Login()) })
+	return p.kickEach(e.User, func(h push.Handle) error { return p.Sessions.Revoke(h, e) })
 }
 
-// ApplyOverride adds a user's connections to a group or removes them, unless a later order has replaced the override.
-func (p *Broker) ApplyOverride(o router.Order) (m pushdapi.Moved) {
-	if p.Router.Orders.Superseded(o) {
+// AddMember adds the user's connections to the group of an addition, unless a later entry has replaced it.
+func (p *Broker) AddMember(e revocation.Entry) (m pushdapi.Moved) {
+	if p.Sessions == nil || p.Router.Revocations.Superseded(e) {
 		return m
 	}
-	user, group, in := o.User, o.Group, o.In
-	find := p.Router.Connections
-	if in { // an alias gives no rights
-		find = p.Router.Sessions
-	}
-	for _, h := range find(user) {
-		refused, err := error(nil), ErrGone
-		if p.Sessions != nil {
-			refused, err = p.Sessions.Move(h, group, in)
-		}
+	for _, h := range p.Router.Sessions(e.User) { // an alias gives no rights
+		refused, err := p.Sessions.Move(h, e.Subject, true)
 		switch {
 		case errors.Is(err, ErrGone):
 		case err != nil:
 			m.Unanswered++
 		case refused == nil:
 			m.Connections++
-		case in:
+		default:
 			m.Refused = refused.Error()
 		}
 	}
-	if in && m.Connections > 0 {
-		p.awaitStored(group)
+	if m.Connections == 0 {
+		return m
 	}
-	if in && m.Connections > 0 && !p.announce(group) {
+	p.awaitStored(e.Subject)
+	if !p.announce(e.Subject) {
 		m.Connections, m.Unanswered = 0, m.Unanswered+m.Connections
 	}
 	return m

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/gobwas/ws"
 	"github.com/gobwas/ws/wsutil"
@@ -43,7 +44,7 @@ func TestANoisyApplicationHarmsNoOther(t *testing.T) {
 		maps.Copy(c.Knobs, map[string]string{"groups.open": "on", "app.shop.conns_max": "2", "app.shop.queue_bytes_max": "64KiB", "app.shop.up_rate_max": "1", "memory.message_bytes_max": "1MiB"})
 	})
 	as := func(user string) string {
-		token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": user, "exp": 4e9, "logins": []string{"chat:ann"}}).SignedString([]byte(secret))
+		token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": user, "exp": time.Now().Add(24 * time.Hour).Unix(), "logins": []string{"chat:ann"}}).SignedString([]byte(secret))
 		return "token=" + token
 	}
 	conn, early, _, err := ws.Dial(t.Context(), "ws://"+n.Client()+"/connect?"+as("shop:ann"))

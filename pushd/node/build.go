@@ -104,6 +104,9 @@ func (n *Node) buildGateway() error {
 	if err != nil {
 		return err
 	}
+	if err := n.openRevocations(); err != nil {
+		return err
+	}
 	routes, err := n.buildRouter(clock, messages)
 	if err != nil {
 		return err
@@ -133,6 +136,9 @@ func (n *Node) buildGateway() error {
 	switch {
 	case n.tokens != nil:
 		n.shared.Access.Verifier = n.grants.Verifier(n.tokens)
+		n.shared.Access.HasKey = n.tokens.HasKey
+		n.tokens.LifetimeMax = n.knobs.router.Revocations.LifetimeMax.Get
+		n.tokens.KeysRemoved = n.keysRemoved
 	case n.cfg.Auth == config.AuthCert:
 		n.shared.Access.Verifier = n.grants.Verifier(auth.Certificates{})
 	case n.cfg.Auth == config.AuthPusher:
@@ -181,7 +187,7 @@ func (n *Node) buildRouter(clock *reactor.Clock, messages *slab.Messages) (*rout
 	if err != nil {
 		return nil, err
 	}
-	c := router.Config{Turn: presence.Turn, Loops: n.loops.Size, Messages: messages, Knobs: n.knobs.router, Apps: n.knobs.queue.Apps, Presence: n.cfg.Presence,
+	c := router.Config{Turn: presence.Turn, Loops: n.loops.Size, Messages: messages, Knobs: n.knobs.router, Revocations: n.revocations, Presence: n.cfg.Presence,
 		UsersMax: 8 << 20, Nanos: clock.Now, Clock: func() uint32 { return reactor.MS(clock.Now()) }}
 	if n.fleet != nil {
 		c.Epoch = n.epoch

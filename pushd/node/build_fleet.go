@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/ask"
+	"github.com/pushfleet/pushfleet/pushd/cluster/catchup"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
 	"github.com/pushfleet/pushfleet/pushd/cluster/nodeinfo"
 	"github.com/pushfleet/pushfleet/pushd/control/drain"
@@ -14,7 +15,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/control/storage/maintain"
 	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/gateway/dispatch"
-	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tickets"
 	"github.com/pushfleet/pushfleet/pushd/observe/assess"
 	"github.com/pushfleet/pushfleet/pushd/observe/selfprobe"
@@ -26,13 +26,7 @@ func (n *Node) buildMember() (err error) {
 		k := n.knobs.fleet
 		k.DedupWindow, k.DedupIDs = n.knobs.publish.DedupWindow, n.knobs.publish.DedupEntries
 		k.ReplayTTL, k.RoomUsers = n.knobs.router.ReplayTTL, n.knobs.router.PresenceMax
-		n.fleet = fleet.New(fleet.Config{Node: n.cfg.NodeName, Epoch: n.epoch, Knobs: k, Online: &n.pusher, Adopted: func(o router.Order) {
-			if o.IsBan() {
-				n.publish.ApplyBan(o)
-			} else {
-				n.publish.ApplyOverride(o)
-			}
-		}})
+		n.fleet = fleet.New(fleet.Config{Node: n.cfg.NodeName, Epoch: n.epoch, Knobs: k, Online: &n.pusher})
 	}
 	n.member, err = membership.New(membership.Config{Node: &n.cfg, Epoch: n.epoch, Successor: n.heir != nil, Fleet: n.fleet, Leaving: n.life.Leaving, Log: n.log})
 	return err
@@ -45,6 +39,7 @@ func (n *Node) buildRequests() {
 	if n.cfg.StandsAlone() {
 		return
 	}
+	n.catchUp = catchup.New(catchup.Config{Record: n.revocations, Peers: n.reachablePeers, Ask: asker.AskOne})
 	n.api.Others, n.api.Dropped = asker, n.member.Dropped
 	asker.Expected = n.member.Expected
 	n.member.Use(func(e *engine.Engine) func(context.Context) {
@@ -77,6 +72,8 @@ func (n *Node) answer(ctx context.Context, question string) []byte {
 		return n.assessor.Answer(question)
 	case strings.HasPrefix(question, tickets.Question):
 		return n.tickets.Answer(question)
+	case strings.HasPrefix(question, catchup.Question):
+		return n.catchUp.Answer(question)
 	case strings.HasPrefix(question, erase.Question):
 		return n.eraser.Answer(question)
 	}

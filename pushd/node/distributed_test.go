@@ -115,7 +115,7 @@ func TestTokenKeysFromTheKeepers(t *testing.T) {
 	accepts := func(want ...string) {
 		t.Helper()
 		for _, key := range []string{own, secret, inSet} {
-			token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann", "exp": 4e9}).SignedString([]byte(key))
+			token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann", "exp": time.Now().Add(24 * time.Hour).Unix()}).SignedString([]byte(key))
 			if got := c.status("token=" + token); (got == http.StatusOK) != slices.Contains(want, key) {
 				t.Errorf("key %.1s: status %d", key, got)
 			}
@@ -186,7 +186,7 @@ func startBehindProxy(t *testing.T) (c *configured, login string) {
 	if err := os.WriteFile(file, []byte(secret), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann", "exp": 4e9}).SignedString([]byte(secret))
+	token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann", "exp": time.Now().Add(24 * time.Hour).Unix()}).SignedString([]byte(secret))
 	return startConfigured(t, func(cfg *testnode.Config) { cfg.Auth, cfg.JWT.HS256SecretFile = "jwt", file }), "token=" + token
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/api/public"
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/broker/events"
+	"github.com/pushfleet/pushfleet/pushd/cluster/catchup"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
 	"github.com/pushfleet/pushfleet/pushd/cluster/nodeinfo"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
@@ -43,6 +44,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/control/webhooks"
 	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tickets"
 	"github.com/pushfleet/pushfleet/pushd/meter/speed"
@@ -84,13 +86,14 @@ type Node struct {
 	tuner     *tune.Tuner
 
 	// Clients.
-	listeners  *listeners.Set
-	loops      *loops.Pool
-	shared     *conn.Shared
-	tokens     *auth.JWT // nil if the node accepts none
-	tickets    *tickets.Ring
-	ticketFile *tlsfile.Tickets // nil without --tls-ticket-secret-file
-	pusher     pusherParts
+	listeners   *listeners.Set
+	loops       *loops.Pool
+	shared      *conn.Shared
+	tokens      *auth.JWT // nil if the node accepts none
+	tickets     *tickets.Ring
+	ticketFile  *tlsfile.Tickets // nil without --tls-ticket-secret-file
+	pusher      pusherParts
+	revocations *revocation.Record
 
 	// Back ends and operators.
 	publish  *broker.Broker
@@ -106,6 +109,7 @@ type Node struct {
 	member   *membership.Member
 	fleet    *fleet.Fleet // nil if the node stands alone
 	peers    peers.Directory
+	catchUp  *catchup.Puller // nil if the node stands alone
 	nodeInfo *nodeinfo.Exchange
 	inbox    *shards.Store // nil if the node can have none
 	eraser   *erase.Eraser
@@ -125,7 +129,9 @@ type Node struct {
 	grants   selfprobe.Grants
 	assessor *assess.Assessor
 
-	unready atomic.Bool // the last result of readiness, which is too slow for each publish
+	hasLoops atomic.Bool // the event loops run, and have all connections of a predecessor
+	cutOff   atomic.Bool // see setCutOff
+	unready  atomic.Bool // the last result of readiness, which is too slow for each publish
 }
 
 // Name is what the fleet calls the node.

@@ -2,7 +2,6 @@ package node
 
 import (
 	"errors"
-	"strings"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/daemon"
@@ -25,6 +24,7 @@ func (n *Node) problems() (all []pushdapi.Problem) {
 		n.converge.Problem(),
 		n.eraser.Problem(time.Now()),
 		n.items.FileProblem(n.ticketFile.Failing(time.Now())),
+		n.revocationProblem(),
 		n.pusher.problem(),
 		tune.BudgetProblem(n.knobs.registry, n.cfg.MemoryLimit),
 	} {
@@ -35,10 +35,6 @@ func (n *Node) problems() (all []pushdapi.Problem) {
 	if why := n.recorder.Summary().Paused; why != "" {
 		all = append(all, pushdapi.Problem{Code: pushdapi.ProblemRecorderPaused, Message: "the recorder cannot write: " + why})
 	}
-	if full := n.shared.Router.Orders.FullQuotas(); len(full) > 0 {
-		all = append(all, pushdapi.Problem{Code: pushdapi.ProblemOrdersFull,
-			Message: "the node cannot record more " + strings.Join(full, ", ") + "; raise the knob orders.max"})
-	}
 	if lines := daemon.LossOf(n.log).Blocked; lines > 0 {
 		all = append(all, pushdapi.Problem{Code: pushdapi.ProblemLogBlocked,
 			Message: "the reader of the log is blocked, and the node has dropped " + units.Plural(lines, "line") + "; check journald or the log collector"})
@@ -47,8 +43,14 @@ func (n *Node) problems() (all []pushdapi.Problem) {
 }
 
 // setCutOff makes clients and publishers leave a gateway that has lost its fleet. A load balancer that keeps open
-// connections would otherwise leave them without messages.
+// connections would otherwise leave them without messages. The gateway serves again once it has the revocations that
+// it has missed, because the other nodes do not wait for it.
 func (n *Node) setCutOff(cutOff bool) {
+	if cutOff {
+		n.catchUp.SetBehind()
+	}
+	cutOff = cutOff || n.catchUp.Behind() && !n.member.Alone()
+	n.cutOff.Store(cutOff)
 	n.publish.SetCutOff(cutOff)
 	n.drainer.Evacuate(cutOff)
 }
@@ -66,6 +68,9 @@ func (n *Node) whyNotReady() error {
 	}
 	if p := n.member.Problem(); p != nil && p.NotReady {
 		return errors.New(p.Message)
+	}
+	if n.cutOff.Load() {
+		return errors.New("the gateway is copying the revocations that it has missed")
 	}
 	if p := n.restore.Problem(); p != nil {
 		return errors.New(p.Message)

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/golang-jwt/jwt/v5"
 
@@ -25,7 +26,7 @@ func TestSecretsAndListsAsPeopleSaveThem(t *testing.T) {
 	c := startConfigured(t, func(cfg *testnode.Config) { cfg.Auth, cfg.JWT.HS256SecretFile = "jwt", file })
 	login := func(key string, want int) {
 		t.Helper()
-		token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann", "exp": 4e9}).SignedString([]byte(key))
+		token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann", "exp": time.Now().Add(24 * time.Hour).Unix()}).SignedString([]byte(key))
 		if got := c.status("token="+token, "X-Forwarded-For", "192.0.2.2"); got != want {
 			t.Errorf("key %q: status %d, want %d", key, got, want)
 		}

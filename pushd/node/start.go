@@ -27,13 +27,14 @@ func (n *Node) Start(ctx context.Context) error {
 		n.abort()
 		return err
 	}
+	n.hasLoops.Store(true)
 	n.tuner.Start()
 	if n.heir != nil {
 		first := n.loops.All[0]
 		_ = first.Do(ctx, first.Table.Meter().Upgraded) // a stopped loop need not count
 		n.runBackground(n.admin.UpdateCounters)
 	}
-	n.runBackground(n.housekeep, n.figures.Watch, n.publish.TellPresence, n.publish.PublishForClients, n.pusher.counts.Run, n.items.Watch)
+	n.runBackground(n.housekeep, n.figures.Watch, n.publish.TellPresence, n.publish.PublishForClients, n.pusher.counts.Run, n.items.Watch, n.revocations.Run)
 	if n.tokens != nil {
 		n.runBackground(n.tokens.Watch)
 	}
@@ -52,6 +53,9 @@ func (n *Node) Start(ctx context.Context) error {
 	}
 	n.life.Enter(lifecycle.Serving)
 	n.runBackground(n.checker.Run, n.assessor.Run)
+	if n.catchUp != nil {
+		n.runBackground(n.catchUp.Run)
+	}
 	if n.shared.TLS != nil {
 		n.running.Go(func() { n.tickets.Share(n.stop, n.peers.AskFirst) })
 	}
@@ -122,6 +126,7 @@ func (n *Node) listenAfterJoining(ctx context.Context) error {
 		return nil
 	}
 	n.member.Await(ctx, n.inbox.Keeps)
+	n.catchUpAtStart(ctx)
 	n.member.StopExpecting(ctx)
 	defer n.listeners.Release()
 	return n.loops.Listen()
@@ -156,6 +161,9 @@ func (n *Node) housekeep(stop <-chan struct{}) {
 		sample := n.figures.Second(context.Background())
 		n.knobs.router.ReplayTTL.Observe(time.Now(), sample.Logins != nil && sample.Logins.Deferred > 0)
 		n.journal.Timeline.CheckClock()
+		for _, e := range n.api.Revoked.Take() {
+			n.journal.Note(e)
+		}
 		if n.life.Serving() { // a process that stops closes its own links
 			n.journal.Observe(&sample.Stats)
 		}

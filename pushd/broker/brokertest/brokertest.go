@@ -17,6 +17,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
@@ -134,8 +135,11 @@ func (s *Sessions) Kick(h push.Handle, _ push.CloseReason) error {
 	return err
 }
 
-// KickLogin implements broker.Sessions.
-func (s *Sessions) KickLogin(h push.Handle, _ string, _ push.Login) error {
+// Revoke finds no connection in the group that connections cannot join.
+func (s *Sessions) Revoke(h push.Handle, e revocation.Entry) error {
+	if e.Subject == "full" {
+		return broker.ErrGone
+	}
 	return s.Kick(h, push.CloseKicked)
 }
 
@@ -257,7 +261,7 @@ func (*Fleet) ShortWindow() time.Duration { return 0 }
 func (*Fleet) Attend([]router.Arrival) bool { return true }
 
 // SendOrder implements broker.Fleet.
-func (*Fleet) SendOrder(router.Order, []string) {}
+func (*Fleet) SendOrder(revocation.Entry, []string) {}
 
 // NameOf implements broker.Fleet.
 func (*Fleet) NameOf(group bool, name []byte) partition.Name { return partition.NameOf(group, name) }

@@ -11,8 +11,8 @@
 // The owner sends a retained message to every reachable node. When a link comes up, up to three nodes send each last
 // value again. If the receiver already has a value for the group, it keeps whichever was published later.
 //
-// Bans and membership overrides are copied in the same way, and a lifted ban keeps its version
-// (router/order_versions.go). After a link has failed or returned, each node also sends its recent changes to the
+// The recent revocations are copied in the same way, and package catchup copies the others.
+// After a link has failed or returned, each node also sends its recent changes to the
 // next node by name, which passes on the changes that it lacked (share.go).
 package fleet
 
@@ -56,8 +56,6 @@ type Config struct {
 	Node, Epoch string
 	Knobs       Knobs
 	Online      OnlineUsers // nil if no back end wants to know who is online in the fleet
-	// Adopted applies an order from another node to the connections that its user has opened before it came. It may be nil.
-	Adopted func(router.Order)
 }
 
 // Fleet is the other nodes. Its methods may be called from any goroutine.

@@ -10,7 +10,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/link"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
-	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
@@ -21,14 +21,14 @@ import (
 // returned, each node sends its recent changes to the next node by name, which passes on those that it lacked.
 const (
 	kindRetained byte = 'V' // a value of package retained
-	kindOrder    byte = 'Q' // a router.Order
+	kindOrder    byte = 'Q' // a revocation.Order
 	kindRing     byte = '4' // how many more nodes may get the record (2 bytes), then one of the two records above
 
 	// retainedSenders is how many nodes send each record, so that a large fleet does not flood a new node.
 	retainedSenders = 3
 
-	// adoptFor is how long after its start a node takes the orders of release 0.3.0, which have no stamp.
-	adoptFor = 2 * time.Minute
+	// recentFor is how long a new link carries a revocation that no longer lasts.
+	recentFor = time.Hour
 
 	outagesMax = 4096
 )
@@ -44,27 +44,28 @@ func ringRecord(hops int, record []byte) []byte {
 	return append(binary.LittleEndian.AppendUint16([]byte{kindRing}, uint16(hops)), record...)
 }
 
-func orderRecord(o router.Order) []byte {
-	text, _ := json.Marshal(o) // strings and numbers
+func orderRecord(e revocation.Entry) []byte {
+	text, _ := json.Marshal(e.Order()) // strings and numbers
 	return append([]byte{kindOrder}, text...)
 }
 
 // copies yields the records of the selected orders and last values. With hops, they go round the ring.
 func (f *Fleet) copies(hops int, selected func(name string, stamp int64) bool) iter.Seq[[]byte] {
-	wrap := func(record []byte, ended bool) []byte {
-		if hops > 0 || ended { // release 0.3.0 would take an ended order for one in force
+	wrap := func(record []byte) []byte {
+		if hops > 0 {
 			return ringRecord(hops, record)
 		}
 		return record
 	}
 	return func(yield func([]byte) bool) {
-		for _, o := range f.router.Orders.All() {
-			if selected(o.User, o.Stamp) && !yield(wrap(orderRecord(o), o.Left <= 0)) {
+		since := time.Now().Add(-recentFor).UnixMicro()
+		for _, e := range f.router.Revocations.Select(func(e *revocation.Entry) bool { return max(e.Stamp, e.Until) > since }) {
+			if selected(e.User, e.Stamp) && !yield(wrap(orderRecord(e))) {
 				return
 			}
 		}
 		for _, v := range f.router.Retained.All() {
-			if selected(v.Group, v.Stamp) && !yield(wrap(v.Append(handover.Enc{kindRetained}), false)) {
+			if selected(v.Group, v.Stamp) && !yield(wrap(v.Append(handover.Enc{kindRetained}))) {
 				return
 			}
 		}
@@ -151,10 +152,10 @@ func (f *Fleet) nextInRing() *peer {
 }
 
 // SendOrder is described at broker.Fleet.
-func (f *Fleet) SendOrder(o router.Order, nodes []string) {
+func (f *Fleet) SendOrder(e revocation.Entry, nodes []string) {
 	for _, p := range *f.peers.Load() {
 		if slices.Contains(nodes, p.node) {
-			p.put(ringRecord(0, orderRecord(o)), true)
+			p.put(orderRecord(e), true)
 		}
 	}
 }
@@ -181,16 +182,8 @@ func (f *Fleet) onCopy(record []byte) {
 }
 
 func (f *Fleet) adopt(text []byte) (changed bool) {
-	var o router.Order
-	if json.Unmarshal(text, &o) != nil || o.Stamp == 0 && time.Since(f.began) >= adoptFor {
-		return false
-	}
-	news, err := f.router.Orders.Adopt(o)
-	changed = news && err == nil
-	if (changed || news && o.Revokes()) && o.Left > 0 && f.Adopted != nil && len(f.router.Connections(o.User)) > 0 {
-		go f.Adopted(o) // it waits briefly for the loops
-	}
-	return changed
+	var o revocation.Order
+	return json.Unmarshal(text, &o) == nil && f.router.Revocations.AdoptOrder(o)
 }
 
 // sends reports whether this node is among the first senders of a name's record by rendezvous hashing. A node that

@@ -9,14 +9,14 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/retained"
-	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 )
 
 // give records one order on some nodes, as a back end's request to the first of them does.
-func give(t *testing.T, o router.Order, nodes ...*modelNode) router.Order {
+func give(t *testing.T, o revocation.Entry, nodes ...*modelNode) revocation.Entry {
 	t.Helper()
 	for _, n := range nodes {
-		if err := n.Orders.Give(&o); err != nil {
+		if err := n.Revocations.Give(&o, time.Hour); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -36,9 +36,9 @@ func TestSharedStateConverges(t *testing.T) {
 		}
 		defer w.close()
 		away, others := w.nodes[0], w.nodes[1:]
-		give(t, router.Order{User: "bo", Left: time.Hour}, w.nodes...)
-		give(t, router.Order{User: "ada", Group: "staff", In: true}, w.nodes...)
-		give(t, router.Order{User: "erased", Group: "staff", In: true}, w.nodes...)
+		give(t, revocation.Ban("bo"), w.nodes...)
+		give(t, revocation.Addition("ada", "staff"), w.nodes...)
+		give(t, revocation.Addition("erased", "staff"), w.nodes...)
 
 		others[2].retain("half", "sent") // the publisher's node fails before the other nodes have the value
 		away.unplugged.Store(true)
@@ -47,13 +47,13 @@ func TestSharedStateConverges(t *testing.T) {
 			if _, ok := n.Retained.Get("half"); !ok {
 				t.Errorf("node %d lacks a value that another node got before the failure", n.id)
 			}
-			n.Erase("erased")
+			give(t, revocation.Erasure("erased"), n)
 		}
-		delayed := give(t, router.Order{User: "bo", Left: 2 * time.Hour}, others...)
-		give(t, router.Order{User: "bo"}, others...)
-		give(t, router.Order{User: "ada", Group: "staff"}, others...)
+		delayed := give(t, revocation.Ban("bo"), others...)
+		give(t, revocation.Ban("bo").Lift(), others...)
+		give(t, revocation.Removal("ada", "staff"), others...)
 		for i := range 20 {
-			give(t, router.Order{User: fmt.Sprint(i), Left: time.Hour}, away)
+			give(t, revocation.Ban(fmt.Sprint(i)), away)
 			away.retain(fmt.Sprint(i), "alone")
 		}
 		away.unplugged.Store(false)
@@ -61,26 +61,26 @@ func TestSharedStateConverges(t *testing.T) {
 		give(t, delayed, away)
 
 		for _, n := range w.nodes {
-			if n.Orders.Barred("bo") || !n.Orders.KeptOut([]string{"ada"}, "staff") || n != away && n.Orders.Groups("erased") != nil {
-				t.Errorf("node %d has %+v", n.id, n.Orders.All())
+			if _, removed := n.Revocations.Removal("ada", "staff"); n.Revocations.BarredFor("bo") > 0 || !removed || n.Revocations.Groups("erased") != nil {
+				t.Errorf("node %d has %+v", n.id, n.Revocations.Select(func(*revocation.Entry) bool { return true }))
 			}
 			for i := range 20 {
-				if _, ok := n.Retained.Get(fmt.Sprint(i)); !ok || !n.Orders.Barred(fmt.Sprint(i)) {
+				if _, ok := n.Retained.Get(fmt.Sprint(i)); !ok || n.Revocations.BarredFor(fmt.Sprint(i)) == 0 {
 					t.Errorf("node %d lacks change %d of the node that was cut off", n.id, i)
 				}
 			}
 		}
 
-		away.fleet.SendOrder(give(t, router.Order{User: "cy", Group: "news", In: true}, away), []string{"1"})
+		away.fleet.SendOrder(give(t, revocation.Addition("cy", "news"), away), []string{"1"})
 		time.Sleep(time.Second)
-		if !slices.Contains(others[0].Orders.Groups("cy"), "news") {
+		if !slices.Contains(others[0].Revocations.Groups("cy"), "news") {
 			t.Error("an order has not reached the node that missed the request")
 		}
 	})
 }
 
 func FuzzCopy(f *testing.F) {
-	f.Add(ringRecord(1, orderRecord(router.Order{User: "ann", Left: time.Hour, Stamp: 1})))
+	f.Add(ringRecord(1, orderRecord(revocation.Entry{User: "ann", Effect: revocation.Revoked, Stamp: 1})))
 	f.Add([]byte{kindRing, 0, 0})
 	f.Fuzz(func(t *testing.T, record []byte) {
 		synctest.Test(t, func(t *testing.T) {

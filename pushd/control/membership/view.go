@@ -30,11 +30,14 @@ func (m *Member) Reaches(node string) (ok bool) {
 	return ok
 }
 
-// Dropped returns the nodes that no longer belong to the fleet, but may still have clients.
+// Dropped returns the nodes that no longer belong to the fleet, but may still have clients. A gateway is not among
+// them: it sends its clients away when it is cut off, and copies the revocations before it serves again.
 func (m *Member) Dropped() (nodes []string) {
 	m.withView(func(v *view.View) {
 		for _, d := range v.Dropped() {
-			nodes = append(nodes, d.ID)
+			if !d.Gateway {
+				nodes = append(nodes, d.ID)
+			}
 		}
 	})
 	return nodes

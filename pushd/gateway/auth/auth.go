@@ -48,7 +48,18 @@ type Identity struct {
 	Info      string     // JSON that the members of presence groups see; may be empty
 	Login     push.Login // from the sid claim
 	Expires   time.Time  // when the connection must end; zero = never
+	Credential
 }
+
+// Credential says which revocations apply to a token. It has 16 bytes.
+type Credential struct {
+	// Issued is the iat claim in µs since 1970, or 0 without it. For a client without a token it is the time of the login.
+	Issued int64
+	Key    KeyID // 0 if no key has signed it, or if that is not known
+}
+
+// IssuedNow returns the credential of a client that has no token.
+func IssuedNow() Credential { return Credential{Issued: time.Now().UnixMicro()} }
 
 // MayLogin tells whether the client may add the user to its session.
 func (id Identity) MayLogin(user string) bool {
@@ -87,7 +98,7 @@ func Open(users, groups []string) (Identity, error) {
 	if slices.ContainsFunc(users, func(user string) bool { return isReserved(user) && !checkUserForm.MatchString(user) }) {
 		return Identity{}, refuse(CodeClaims, "the user "+whyReserved)
 	}
-	return Identity{Users: users, Groups: groups, AnyLogin: true}, nil
+	return Identity{Users: users, Groups: groups, AnyLogin: true, Credential: IssuedNow()}, nil
 }
 
 const whyReserved = "has a reserved name: choose a name that does not begin with " + push.CheckUser
@@ -131,7 +142,7 @@ func refuse(c Code, message string) *Error { return &Error{c, message} }
 // Verify implements Verifier. What is wrong with the signature is said before
 // what is wrong with the claims.
 func (v *JWT) Verify(token string, waited time.Duration) (Identity, error) {
-	all, err := v.verified(token, waited)
+	all, key, err := v.verified(token, waited)
 	if err != nil {
 		return Identity{}, err
 	}
@@ -139,32 +150,33 @@ func (v *JWT) Verify(token string, waited time.Duration) (Identity, error) {
 		v.verifySpecimen(kind)
 	}
 	v.usage.bytes.Store(int64(len(token)))
-	return v.identity(all)
+	return v.identity(all, key)
 }
 
 // verified returns the claims of a token that has a valid signature.
-func (v *JWT) verified(token string, waited time.Duration) (map[string]any, error) {
+func (v *JWT) verified(token string, waited time.Duration) (map[string]any, KeyID, error) {
 	if token == "" {
-		return nil, refuse(CodeMalformed, "no token: send it as Authorization: Bearer, ?token= or a push.token. subprotocol, or set auth.jwt.cookie")
+		return nil, 0, refuse(CodeMalformed, "no token: send it as Authorization: Bearer, ?token= or a push.token. subprotocol, or set auth.jwt.cookie")
 	}
 	if len(token) > TokenMax {
-		return nil, refuse(CodeMalformed, "the token is larger than 8 KiB")
+		return nil, 0, refuse(CodeMalformed, "the token is larger than 8 KiB")
 	}
 	if waited > 0 && v.asks(waited) {
-		return nil, errLater
+		return nil, 0, errLater
 	}
 	t, ok := parseToken(token)
 	if !ok {
-		return nil, refuse(CodeMalformed, "the token is not a JSON Web Token")
+		return nil, 0, refuse(CodeMalformed, "the token is not a JSON Web Token")
 	}
-	if err := v.signed(t, waited); err != nil {
-		return nil, err
+	key, err := v.signed(t, waited)
+	if err != nil {
+		return nil, 0, err
 	}
 	if t.critical { // RFC 7515 section 4.1.11
-		return nil, refuse(CodeClaims, "the token's crit header requires an extension that this server does not support")
+		return nil, 0, refuse(CodeClaims, "the token's crit header requires an extension that this server does not support")
 	}
 	v.usage.tokens.Add(1)
-	return t.claims, nil
+	return t.claims, key, nil
 }
 
 // token is a JSON Web Token in its compact form, taken apart.
@@ -213,7 +225,7 @@ var (
 )
 
 // identity reads the claims; the error names the one that does not fit.
-func (v *JWT) identity(m map[string]any) (Identity, error) {
+func (v *JWT) identity(m map[string]any, key KeyID) (Identity, error) {
 	c := v.mapping.apply(m)
 	m = c.all
 	sub, _ := m["sub"].(string)
@@ -225,7 +237,9 @@ func (v *JWT) identity(m map[string]any) (Identity, error) {
 	if _, said := m["binds"]; said { // null is how some write an empty list
 		id.Binds = append([]string{}, c.names("binds", push.GroupIDMax, GroupsMax)...)
 	}
-	if id.Expires = v.validate(&c); !push.GoodName(sub, push.UserIDMax) {
+	id.Credential = Credential{Issued: v.issued(m), Key: key}
+	id.Expires = v.limitLifetime(&c, id.Issued, v.validate(&c))
+	if !push.GoodName(sub, push.UserIDMax) {
 		c.refuse("sub", fmt.Sprintf("must name the user: a string of 1 to %d bytes without control characters", push.UserIDMax))
 	}
 	if isReserved(sub) || slices.ContainsFunc(id.Logins, isReserved) {
@@ -263,6 +277,35 @@ func (v *JWT) validate(c *claims) time.Time {
 		c.refuse("aud", "is for another service: this server has no audience configured (auth.jwt.audience)")
 	case v.Issuer != "" && m["iss"] != v.Issuer:
 		c.refuse("iss", "is not the issuer that this server accepts")
+	}
+	return expires
+}
+
+// issued reads iat. A token with a malformed iat counts as old, and no token was issued later than it is shown.
+func (v *JWT) issued(all map[string]any) int64 {
+	c := claims{all: all}
+	at := c.time("iat")
+	if c.err != nil || at.IsZero() {
+		return 0
+	}
+	return min(at.UnixMicro(), v.Now().UnixMicro())
+}
+
+// limitLifetime returns when a token ends, so that it does not outlive the revocations that apply to it.
+func (v *JWT) limitLifetime(c *claims, issued int64, expires time.Time) time.Time {
+	if v.LifetimeMax == nil || c.err != nil {
+		return expires
+	}
+	limit := v.LifetimeMax() + v.Leeway
+	end := time.UnixMicro(issued).Add(limit)
+	switch {
+	case issued == 0 && expires.Sub(v.Now()) > limit+v.Leeway:
+		c.refuse("exp", "is further ahead than the knob tokens.lifetime_max allows for a token without iat: add iat, or shorten the lifetime")
+	case issued == 0 || expires.Before(end):
+	case v.Now().Before(end):
+		return end
+	default:
+		c.err = refuse(CodeExpired, "the token is older (iat) than the knob tokens.lifetime_max allows: connect with a new token")
 	}
 	return expires
 }

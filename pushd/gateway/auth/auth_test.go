@@ -115,6 +115,9 @@ func TestVerifyTakesEachAlgorithm(t *testing.T) {
 		id, err := v.Verify(b.sign(t, m, key, b.good(jwt.MapClaims{"groups": []string{"g"}, "logins": []string{"u-2"}})), 0)
 		want := Identity{Users: []string{"u-1"}, Groups: []string{"g"}, Logins: []string{"u-2"}, Expires: b.now.Add(time.Hour)}
 		id.Expires = id.Expires.UTC()
+		if want.Key = id.Key; !v.(*JWT).HasKey(id.Key) {
+			t.Errorf("%s: the key %x is not in force", m.Alg(), id.Key)
+		}
 		if err != nil || !reflect.DeepEqual(id, want) {
 			t.Errorf("%s: %+v, %v; want %+v", m.Alg(), id, err, want)
 		}
@@ -394,7 +397,7 @@ func FuzzClaims(f *testing.F) {
 		if json.Unmarshal([]byte("{"+claims+"}"), &m) != nil {
 			return
 		}
-		id, err := v.identity(m)
+		id, err := v.identity(m, 1)
 		if err != nil {
 			if codeOf(id, err) == "untyped" {
 				t.Errorf("an error without code: %v", err)

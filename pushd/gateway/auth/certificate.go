@@ -35,7 +35,7 @@ func Certified(c *x509.Certificate) (Identity, error) {
 	if isReserved(name) {
 		return Identity{}, refuse(CodeCertificate, "the certificate's user "+whyReserved)
 	}
-	return Identity{Users: []string{name}, Expires: c.NotAfter}, nil
+	return Identity{Users: []string{name}, Expires: c.NotAfter, Credential: IssuedNow()}, nil
 }
 
 func uris(c *x509.Certificate) (all []string) {

@@ -7,7 +7,9 @@ import (
 	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rsa"
+	"crypto/sha256"
 	"crypto/x509"
+	"encoding/binary"
 	"encoding/json"
 	"encoding/pem"
 	"errors"
@@ -34,6 +36,22 @@ type Key struct {
 	id   string   // kid; "" = it fits every token
 	algs []string // the usual one first
 	of   any      // []byte, *rsa.PublicKey, *ecdsa.PublicKey or ed25519.PublicKey
+
+	fingerprint KeyID // set when the key is put in force
+}
+
+// KeyID identifies a key by its content, whatever its kid or source. It is the same in every process, and never 0.
+type KeyID uint64
+
+func fingerprintOf(key any) KeyID {
+	content, isSecret := key.([]byte)
+	if isSecret {
+		content = bytes.TrimSpace(content)
+	} else {
+		content, _ = x509.MarshalPKIXPublicKey(key) // newKey has checked the type
+	}
+	sum := sha256.Sum256(content)
+	return KeyID(max(1, binary.BigEndian.Uint64(sum[:])))
 }
 
 var (
@@ -49,20 +67,20 @@ func newKey(id string, of any) (Key, error) {
 		if len(k) < secretMin {
 			return Key{}, fmt.Errorf("the secret has %d bytes, but at least %d are needed: create one with openssl rand -hex 32", len(k), secretMin)
 		}
-		return Key{id, []string{"HS256"}, k}, nil
+		return Key{id: id, algs: []string{"HS256"}, of: k}, nil
 	case *rsa.PublicKey:
 		if k.N.BitLen() < rsaBitsMin {
 			return Key{}, fmt.Errorf("the RSA key has %d bits, but at least %d are needed", k.N.BitLen(), rsaBitsMin)
 		}
-		return Key{id, rsaAlgs, k}, nil
+		return Key{id: id, algs: rsaAlgs, of: k}, nil
 	case *ecdsa.PublicKey:
 		alg, ok := curveAlgs[k.Params().Name]
 		if !ok {
 			return Key{}, fmt.Errorf("unsupported curve %s: use P-256, P-384 or P-521", k.Params().Name)
 		}
-		return Key{id, []string{alg}, k}, nil
+		return Key{id: id, algs: []string{alg}, of: k}, nil
 	case ed25519.PublicKey:
-		return Key{id, []string{"EdDSA"}, k}, nil
+		return Key{id: id, algs: []string{"EdDSA"}, of: k}, nil
 	}
 	return Key{}, fmt.Errorf("a key of type %T cannot verify tokens", of)
 }
@@ -132,7 +150,7 @@ func trimmedKeys(b []byte) (keys []Key, err error) {
 	if err != nil {
 		return nil, err
 	}
-	keys = []Key{line, {"", line.algs, b}}
+	keys = []Key{line, {algs: line.algs, of: b}}
 	if short, err := newKey("", bytes.TrimSpace(b)); err == nil {
 		keys = append(keys, short)
 	}

@@ -2,6 +2,7 @@ package auth
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -31,7 +32,11 @@ type JWTOptions struct {
 	Claims    []string // NAME=CLAIM reads sub, groups, binds, logins or sid from another claim; NAME= ignores it
 	Issuer    string   // iss must be it; empty = any
 	Leeway    time.Duration
-	Shadow    bool // obey teewire.KeyClaim
+	// LifetimeMax returns how long after its iat a token is accepted. If it is nil, there is no limit.
+	LifetimeMax func() time.Duration
+	// KeysRemoved is told how many keys are no longer in force. It must not wait, and may be nil.
+	KeysRemoved func(n int)
+	Shadow      bool // obey teewire.KeyClaim
 
 	// Refresh is called before a token is refused, because its key may just have arrived. It may be nil.
 	Refresh func()
@@ -156,7 +161,23 @@ func (v *JWT) use() {
 	if v.usesURL() {
 		all = append(all, v.remote.keys...)
 	}
-	v.keys.Store(&all)
+	for i := range all {
+		all[i].fingerprint = fingerprintOf(all[i].of)
+	}
+	removed := map[KeyID]bool{}
+	for _, k := range *cmp.Or(v.keys.Swap(&all), new([]Key)) {
+		if !v.HasKey(k.fingerprint) {
+			removed[k.fingerprint] = true
+		}
+	}
+	if len(removed) > 0 && v.KeysRemoved != nil {
+		v.KeysRemoved(len(removed))
+	}
+}
+
+// HasKey reports whether a key is in force.
+func (v *JWT) HasKey(id KeyID) bool {
+	return slices.ContainsFunc(*v.keys.Load(), func(k Key) bool { return k.fingerprint == id })
 }
 
 // State returns the number of keys in force, and why the last request to the URL failed, if it did.
@@ -172,12 +193,12 @@ func (v *JWT) State() (keys int, failing []string) {
 // signed looks for the key that a token is signed with. One that is not known may
 // just have come: files are looked at before a token is refused, and the URL is
 // asked after the token was first seen, which is so long ago.
-func (v *JWT) signed(t token, waited time.Duration) error {
+func (v *JWT) signed(t token, waited time.Duration) (KeyID, error) {
 	for {
 		keys := v.keys.Load()
-		known, err := v.check(keys, t)
+		key, known, err := v.check(keys, t)
 		if err == nil {
-			return nil
+			return key, nil
 		}
 		v.Refresh()
 		later := !known && public(t.alg) && v.asks(waited)
@@ -185,16 +206,16 @@ func (v *JWT) signed(t token, waited time.Duration) error {
 			continue
 		}
 		if later {
-			return errLater
+			return 0, errLater
 		}
-		return err
+		return 0, err
 	}
 }
 
 var errLater = refuse(CodeKeys, "the server is fetching its signing keys: try again in a few seconds")
 
-// find tells whether a key signed the token, and whether its kid is known.
-func (v *JWT) find(keys []Key, t token) (known bool, _ error) {
+// find returns the key that has signed the token, and whether its kid is known.
+func (v *JWT) find(keys []Key, t token) (_ KeyID, known bool, _ error) {
 	alg, err, tried := algorithm(t.alg), refuse(CodeAlgorithm, "the token is signed with an algorithm (alg) that this server has no key for"), 0
 	for i := range keys {
 		k := &keys[i]
@@ -208,18 +229,18 @@ func (v *JWT) find(keys []Key, t token) (known bool, _ error) {
 		}
 		if t.kid == "" && k.id != "" {
 			if tried++; tried > triedMax {
-				return true, refuse(CodeSignature, "the token has no key ID (kid), and this server has too many keys to try them all")
+				return 0, true, refuse(CodeSignature, "the token has no key ID (kid), and this server has too many keys to try them all")
 			}
 		}
 		if same || k.id == "" || t.kid == "" {
 			if k.signed(alg, t.text, t.signature) {
 				v.usage.key.Store(k)
-				return true, nil
+				return k.fingerprint, true, nil
 			}
 			err = refuse(CodeSignature, "the token is not signed by a key of this server")
 		}
 	}
-	return known, err
+	return 0, known, err
 }
 
 // public tells whether a URL may tell a key of the algorithm.

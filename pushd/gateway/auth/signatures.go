@@ -1,6 +1,7 @@
 package auth
 
 import (
+	"cmp"
 	"sync"
 	"time"
 
@@ -23,44 +24,45 @@ type signatures struct {
 
 	mu              sync.Mutex
 	keys            *[]Key
-	current, before map[uint64]struct{}
+	current, before map[uint64]KeyID
 	began           time.Time
 }
 
-// has reports whether add has recorded a token for these very keys.
-func (s *signatures) has(keys *[]Key, token uint64) bool {
+// signer returns the key that add has recorded for a token and these very keys, or 0.
+func (s *signatures) signer(keys *[]Key, token uint64) KeyID {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	_, current := s.current[token]
-	_, before := s.before[token]
-	return s.keys == keys && (current || before)
+	if s.keys != keys {
+		return 0
+	}
+	return cmp.Or(s.current[token], s.before[token])
 }
 
-func (s *signatures) add(keys *[]Key, token uint64, now time.Time) {
+func (s *signatures) add(keys *[]Key, token uint64, key KeyID, now time.Time) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.keys != keys {
 		s.keys, s.current = keys, nil
 	}
 	if s.current == nil || len(s.current) >= generationTokens || now.Sub(s.began) >= generationAge {
-		s.before, s.current, s.began = s.current, map[uint64]struct{}{}, now
+		s.before, s.current, s.began = s.current, map[uint64]KeyID{}, now
 	}
-	s.current[token] = struct{}{}
+	s.current[token] = key
 }
 
 // check is find, but skips the signature of a token that the same keys have accepted before.
-func (v *JWT) check(keys *[]Key, t token) (known bool, _ error) {
+func (v *JWT) check(keys *[]Key, t token) (key KeyID, known bool, _ error) {
 	if !public(t.alg) { // a shared secret is as fast as the lookup
 		return v.find(*keys, t)
 	}
 	hash := v.signatures.secret.Sum([]byte(t.whole))
-	if v.signatures.has(keys, hash) {
-		return true, nil
+	if key := v.signatures.signer(keys, hash); key != 0 {
+		return key, true, nil
 	}
-	known, err := v.find(*keys, t)
+	key, known, err := v.find(*keys, t)
 	if err == nil {
-		v.signatures.add(keys, hash, v.Now())
+		v.signatures.add(keys, hash, key, v.Now())
 		v.usage.signatures.Add(1)
 	}
-	return known, err
+	return key, known, err
 }

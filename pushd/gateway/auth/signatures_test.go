@@ -42,12 +42,12 @@ func TestRememberedSignatureIsNoPass(t *testing.T) {
 func TestSignaturesAreForgotten(t *testing.T) {
 	var s signatures
 	keys, now := new([]Key), time.Now()
-	s.add(keys, 1, now)
-	s.add(keys, 2, now.Add(generationAge))
-	if !s.has(keys, 1) || !s.has(keys, 2) || s.has(keys, 3) || s.has(new([]Key), 1) {
+	s.add(keys, 1, 7, now)
+	s.add(keys, 2, 7, now.Add(generationAge))
+	if s.signer(keys, 1) != 7 || s.signer(keys, 2) != 7 || s.signer(keys, 3) != 0 || s.signer(new([]Key), 1) != 0 {
 		t.Errorf("after one generation: %v and %v", s.before, s.current)
 	}
-	if s.add(keys, 3, now.Add(2*generationAge)); s.has(keys, 1) || !s.has(keys, 2) {
+	if s.add(keys, 3, 7, now.Add(2*generationAge)); s.signer(keys, 1) != 0 || s.signer(keys, 2) != 7 {
 		t.Errorf("after two generations: %v and %v", s.before, s.current)
 	}
 }

@@ -23,12 +23,13 @@ type Subscription struct {
 	Member      string // the name in a presence group, if it is not the user's
 	Info        string // JSON, or empty
 	Publish     bool
+	Credential
 }
 
 // VerifySubscription checks a subscription token like Verify. Such a token has no subject, so that no node
 // of any release takes it for the token of a connection.
 func (v *JWT) VerifySubscription(token string, waited time.Duration) (Subscription, error) {
-	all, err := v.verified(token, waited)
+	all, key, err := v.verified(token, waited)
 	if err != nil {
 		return Subscription{}, err
 	}
@@ -38,6 +39,7 @@ func (v *JWT) VerifySubscription(token string, waited time.Duration) (Subscripti
 	}
 	s := Subscription{Group: c.name("join", push.GroupIDMax, true), User: c.name("for", push.UserIDMax, true),
 		Conn: c.name("conn", push.ConnIDMax, false), Member: c.name("member", push.UserIDMax, false), Info: c.info()}
+	s.Credential = Credential{Issued: v.issued(all), Key: key}
 	var ok bool
 	if s.Publish, ok = all["publish"].(bool); !ok && all["publish"] != nil {
 		c.refuse("publish", "must be true or false")

@@ -82,6 +82,8 @@ type Pass struct {
 	Info    string // JSON of at most message.InfoMax bytes, or empty
 	Publish bool
 	User    string // the membership ends when this user logs out; may be empty
+	Issued  int64  // see auth.Credential
+	Key     uint64 // likewise
 }
 
 // CommandError refuses a command.

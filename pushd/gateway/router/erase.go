@@ -1,13 +1,13 @@
 package router
 
-import "github.com/pushfleet/pushfleet/pushd/gateway/replay"
+import (
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
+)
 
-// Erase drops a user's replay buffer and membership overrides. A ban stays in force.
+// Erase drops a user's replay buffer, and records the erasure. A ban stays in force.
 func (r *Router) Erase(user string) {
-	r.Orders.mu.Lock()
-	r.Orders.keep(user, func(e order) bool { return isBan(e.group) })
-	r.Orders.versions.erase(user, r.knobs.OrdersTTL.Get())
-	r.Orders.mu.Unlock()
+	_ = r.Revocations.Give(new(revocation.Erasure(user)), 0) // a full record is reported as a problem
 	s, _ := r.lookup([]byte(user))
 	r.withBuffer(user, func(b replay.Buffer) {
 		if s.online(b.Owner()) || r.copying.Load() { // The numbering must continue.

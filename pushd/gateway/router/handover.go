@@ -5,6 +5,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
@@ -110,7 +111,7 @@ func (t *Precopy) HandOver() error {
 	if err := t.finishGroups(); err != nil {
 		return err
 	}
-	if err := r.Orders.handOver(link); err != nil {
+	if err := r.handOverOrders(link); err != nil {
 		return err
 	}
 	return r.Presence.handOver(link)
@@ -128,15 +129,12 @@ type orderRecord struct {
 	versionUntil int64     `handover:"6"` // ms since 1970; 0 stands for until
 }
 
-func (o *Orders) handOver(link *handover.Link) error {
-	o.mu.RLock()
-	defer o.mu.RUnlock()
-	for s, v := range o.versions.of {
-		order := o.find(s)
-		saved := orderRecord{user: s.user, group: s.group, in: order.in, until: order.until, stamp: v.stamp, versionUntil: v.until.UnixMilli()}
-		var e handover.Enc
-		saved.Append(&e)
-		if err := link.Put(handover.KindOrders, e); err != nil {
+// handOverOrders sends the entries that release 0.8.0 can apply. A later release reads all entries from their file.
+func (r *Router) handOverOrders(link *handover.Link) error {
+	now := time.Now().UnixMicro()
+	for _, e := range r.Revocations.Select(func(e *revocation.Entry) bool { return e.Until > now }) {
+		saved := orderRecord{user: e.User, group: e.Subject, in: e.Effect != revocation.Revoked, until: time.UnixMicro(e.Until), stamp: e.Stamp}
+		if err := link.Put(handover.KindOrders, handover.Encode(&saved)); err != nil {
 			return err
 		}
 	}

@@ -5,6 +5,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -15,8 +16,7 @@ type Knobs struct {
 	GroupsMax      *knob.Int // per node
 	ConnGroupsMax  *knob.Int // per connection
 	PresenceMax    *knob.Int // users of a group
-	OrdersMax      *knob.Int // per quotaKey
-	OrdersTTL      *knob.Duration
+	Revocations    revocation.Knobs
 	ReplayTTL      *replay.TTL
 	ReplayMessages *knob.Int // per user
 	ReplayBytes    *knob.Int // per node
@@ -70,12 +70,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 			Help: `How long a group's retained message (its last value) is kept. If the message has a shorter "ttl", that time applies instead.`}, 24*time.Hour, time.Second, 30*24*time.Hour),
 		RetainBytes: r.Bytes(knob.Spec{Name: "retain.bytes_max", Risk: knob.Low,
 			Help: "Memory limit for retained messages. A retained message is a group's last value, which is kept on every node for new subscribers. Beyond this limit, expired and cleared values are discarded first, and then the oldest values."}, 32<<20, 0, 1<<30),
-		OrdersMax: r.Int(knob.Spec{Name: "orders.max", Unit: "orders", Risk: knob.Low,
-			Help: "Maximum number of bans and membership overrides that a node stores for each application, and separately of logouts. Each takes about 150 bytes. Further ones are refused, but a ban, logout or removal still applies to open connections."},
-			100_000, 0, 10_000_000),
-		OrdersTTL: r.Duration(knob.Spec{Name: "orders.ttl", Risk: knob.Low,
-			Help: "When the back end adds a user to a group or removes them, the change overrides the groups in the user's token for this long. Set this to at least the lifetime of your tokens. A value of 0 applies changes to open connections only."},
-			time.Hour, 0, 7*24*time.Hour),
+		Revocations: revocation.NewKnobs(r),
 		ReplayTTL: &replay.TTL{Duration: r.Duration(knob.Spec{Name: "replay.ttl", Risk: knob.Low,
 			Help: "How long a user's replay buffer is kept after their last connection closes. A group's messages are kept for replay for the same time. While clients wait to log in, the time grows to at most four times this value. A value of 0 turns replay off."},
 			time.Minute, 0, time.Hour)},

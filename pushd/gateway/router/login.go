@@ -3,13 +3,14 @@ package router
 import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 )
 
 // Login makes user reachable over the connection h, whose list begins with
 // head, and returns the list's new head. Logging in twice changes nothing. A
 // resume that is not nil makes the user resumable and is filled under the same
 // lock: what was published before is in it, what comes after is routed to h.
-// Errors are ErrName, ErrUsers, ErrSessions, ErrBarred and ErrFull.
+// Errors are ErrName, ErrUsers, ErrSessions, revocation.ErrBarred and ErrFull.
 //
 // Only the loop that owns h may call it, as Logout and Drop.
 func (r *Router) Login(user string, h push.Handle, head Link, resume *replay.Resume) (Link, error) {
@@ -58,8 +59,8 @@ func (r *Router) login(user string, h push.Handle, head Link, resume *replay.Res
 	switch {
 	case users >= r.knobs.UsersMax.Get():
 		return head, ErrUsers
-	case r.Orders.Barred(user): // looked at under the lock: who bars a user sees either this or the connection
-		return head, ErrBarred
+	case r.Revocations.BarredFor(user) > 0: // looked at under the lock: who bars a user sees either this or the connection
+		return head, revocation.ErrBarred
 	}
 	head, err := s.login(tag, u, name, h, head, resume)
 	if err == nil && added != nil {

@@ -13,11 +13,11 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouptable"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/retained"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/gateway/roster"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
@@ -33,7 +33,6 @@ var (
 	ErrName     = errors.New("a user name must have 1 to 255 bytes; use a shorter name")
 	ErrUsers    = errors.New("too many users on this connection; log one out first or raise the knob conn.users_max")
 	ErrSessions = errors.New("too many connections for this user; close one first or raise the knob user.sessions_max")
-	ErrBarred   = errors.New("this user is temporarily banned; try again later")
 	ErrFull     = errors.New("the user table is full; start the node with a larger capacity")
 )
 
@@ -45,10 +44,11 @@ type Config struct {
 	Loops    int // of the node, at most push.LoopMax+1
 	Messages *slab.Messages
 	Knobs    Knobs
-	Apps     apps.Set      // each has its own quotas of orders
-	Presence []string      // patterns of groups whose members are told who comes and goes
-	Clock    func() uint32 // the node's wrapping millisecond clock
-	Nanos    func() int64  // the same clock in ns; needed only in a fleet
+	// Revocations is the node's record. If it is nil, the router keeps one in memory.
+	Revocations *revocation.Record
+	Presence    []string      // patterns of groups whose members are told who comes and goes
+	Clock       func() uint32 // the node's wrapping millisecond clock
+	Nanos       func() int64  // the same clock in ns; needed only in a fleet
 	// Known is told when a user or group enters the table and when it leaves; it may be nil. A user
 	// stays for as long as they have a connection or a replay ring. It must not wait, nor call the router.
 	Known func(group bool, name []byte, known bool)
@@ -70,10 +70,10 @@ type Config struct {
 type Router struct {
 	Aliases Aliases
 	Groups
-	Orders   Orders
-	Presence Presence
-	Rosters  *roster.Table
-	Retained *retained.Store
+	Revocations *revocation.Record
+	Presence    Presence
+	Rosters     *roster.Table
+	Retained    *retained.Store
 
 	// Static after construction.
 	buffers *replay.Pool
@@ -123,7 +123,10 @@ func New(c Config) (*Router, error) {
 	r.Presence.init(c.Presence, c.Knobs.PresenceMax)
 	r.Presence.turn = c.MemberTurn
 	r.Rosters, r.Retained = roster.New(), retained.New(c.Knobs.RetainBytes)
-	r.Orders = Orders{knobs: &r.knobs, apps: c.Apps, users: map[string][]order{}}
+	r.Revocations = c.Revocations
+	if r.Revocations == nil {
+		r.Revocations, _ = revocation.Open(revocation.Config{Knobs: c.Knobs.Revocations}) // fails only with a file
+	}
 	n := shardUsers(min(c.UsersMax, 64<<20))
 	if r.mem, err = slab.Map("router", shards*space(n)); err != nil {
 		return nil, errors.Join(err, groups.Close())

@@ -6,6 +6,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/gateway/roster"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -23,6 +24,7 @@ func (r *Router) BeginTakeOver(marksStaying bool) {
 func (r *Router) EndTakeOver() {
 	r.copying.Store(false)
 	r.buffers.Mirror(false)
+	_ = r.Revocations.Refresh() // the record tries again every second
 }
 
 // Resume is Login for a connection of a predecessor, who has let it in: the only
@@ -45,7 +47,7 @@ func (r *Router) TakeOver(k handover.Kind, record []byte, in *slab.Incoming) err
 	case handover.KindRouter:
 		return r.takeSelf(record, in)
 	case handover.KindOrders:
-		return r.Orders.takeOver(record)
+		return r.takeOverOrder(record)
 	case handover.KindGuest:
 		return r.Presence.takeOver(record, r.Rosters)
 	}
@@ -75,21 +77,12 @@ func (r *Router) takeSelf(record []byte, in *slab.Incoming) error {
 	return nil
 }
 
-func (o *Orders) takeOver(record []byte) error {
+func (r *Router) takeOverOrder(record []byte) error {
 	var saved orderRecord
 	if err := saved.Decode(record); err != nil {
 		return err
 	}
-	versionUntil := saved.until
-	if saved.versionUntil != 0 {
-		versionUntil = time.UnixMilli(saved.versionUntil)
-	}
-	o.mu.Lock()
-	defer o.mu.Unlock()
-	o.versions.set(subject{saved.user, saved.group}, saved.stamp, versionUntil)
-	if time.Now().Before(saved.until) {
-		o.add(subject{saved.user, saved.group}, saved.in, saved.until)
-	}
+	r.Revocations.AdoptOrder(revocation.Order{User: saved.user, Group: saved.group, In: saved.in, Left: time.Until(saved.until), Stamp: saved.stamp})
 	return nil
 }
 

@@ -26,12 +26,6 @@ func (t *Table) Move(h push.Handle, group string, in bool) (err error, ok bool) 
 	return err, true
 }
 
-// KickLogin closes a connection that has a token of a user's login, and reports whether it did. Call it on the loop.
-func (t *Table) KickLogin(h push.Handle, user string, login push.Login) bool {
-	c := t.conns.At(h)
-	return c != nil && t.members.HasLogin(h.Slot(), c, user, login) && t.Kick(h, push.CloseKicked)
-}
-
 // removeMember takes a connection out of a group for a back end, and notifies a client that keeps positions.
 func (t *Table) removeMember(slot uint32, c *conn.Conn, group string) error {
 	err := t.members.Unbind(slot, c, group)

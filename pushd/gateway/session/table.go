@@ -62,6 +62,7 @@ type Table struct {
 
 	drain   *draining
 	away    away
+	recheck recheck
 	precopy *precopy // set during an upgrade
 }
 
@@ -218,6 +219,7 @@ func (t *Table) Tick() {
 	t.conns.Queues.Trim()
 	t.positions.Tick()
 	t.rooms.Tick()
+	t.stepRecheck()
 	t.delivery.CountOverdue()
 	t.conns.SweepUnserved(t.delivery.HasOverdue())
 	t.FlushHistory()

@@ -3,7 +3,7 @@ package handover
 // Conn is one client connection, as the successor gets it. Times are on the node's millisecond clock, which continues.
 // The numbers of transports, states and options are part of the format. Fields from Must on must be understood.
 //
-//handover:record 1-16,46,17-31,74,50,60,51,32-35,40-43,36-39,44,72,73,70,71,1010,1000,1011,1012,1001
+//handover:record 1-16,46,17-31,74,80,81,50,60,51,32-35,40-43,36-39,44,72,73,70,71,1010,1000,1011,1012,1001
 type Conn struct {
 	Parts `handover:"parts"` // a plain field needs only a number in its part's state, and no entry here
 
@@ -35,6 +35,8 @@ type Conn struct {
 	Logins  []string `handover:"30"`   // further users that its token lets it log in
 	AnyUser bool     `handover:"31"`   // or all
 	SID     uint64   `handover:"74"`   // the push.Login of its token; builds up to 0.4.0 skip it
+	Issued  int64    `handover:"80"`   // of its token, in µs since 1970; release 0.8.0 sends none
+	Key     uint64   `handover:"81"`   // that has signed its token; likewise
 	Origins []byte   `handover:"50"`   // why it is in each of Groups: 1 token, 2 client, 4 back end, 8 pass; older builds send none
 	Seats   []byte   `handover:"60"`   // its passes and member lists, as a record of package rooms
 	Grants  []Grant  `handover:"51"`   // by token, unless it has one token and one user; they replace Binds, Logins, AnyUser and SID
@@ -117,4 +119,6 @@ type Grant struct {
 	Publishes *string  `handover:"8"`           // like Binds
 	Info      string   `handover:"9,omitempty"` // JSON
 	SID       uint64   `handover:"10"`          // as in Conn
+	Issued    int64    `handover:"11"`          // likewise
+	Key       uint64   `handover:"12"`          // likewise
 }

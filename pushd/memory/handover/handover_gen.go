@@ -75,6 +75,8 @@ func (r *Conn) Append(e *Enc) {
 	}
 	e.Bool(31, r.AnyUser)
 	e.Uint(74, uint64(r.SID))
+	e.Int(80, int64(r.Issued))
+	e.Uint(81, uint64(r.Key))
 	e.Bytes(50, r.Origins)
 	e.Bytes(60, r.Seats)
 	for i := range r.Grants {
@@ -193,6 +195,10 @@ func (r *Conn) Decode(record []byte) (err error) {
 			r.AnyUser = f.Uint != 0
 		case 74:
 			r.SID = uint64(f.Uint)
+		case 80:
+			r.Issued = int64(f.Int())
+		case 81:
+			r.Key = uint64(f.Uint)
 		case 50:
 			r.Origins = f.Raw
 		case 60:
@@ -318,6 +324,8 @@ func (r *Grant) Append(e *Enc) {
 		e.Text(9, r.Info)
 	}
 	e.Uint(10, uint64(r.SID))
+	e.Int(11, int64(r.Issued))
+	e.Uint(12, uint64(r.Key))
 }
 
 // Decode sets the fields that a record has, and appends to slices. Byte slices refer to the record.
@@ -346,6 +354,10 @@ func (r *Grant) Decode(record []byte) (err error) {
 			r.Info = f.Text()
 		case 10:
 			r.SID = uint64(f.Uint)
+		case 11:
+			r.Issued = int64(f.Int())
+		case 12:
+			r.Key = uint64(f.Uint)
 		default:
 			err = cmp.Or(err, f.Unknown())
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
@@ -121,11 +122,11 @@ func (b Brief) Kick(h push.Handle, why push.CloseReason) error {
 	return b.Conns.Kick(ctx, h, why)
 }
 
-// KickLogin closes a connection that has a token of a user's login, or returns ErrNotFound.
-func (b Brief) KickLogin(h push.Handle, user string, login push.Login) error {
+// Revoke applies a revocation to a connection. It returns ErrNotFound if that has changed nothing.
+func (b Brief) Revoke(h push.Handle, e revocation.Entry) error {
 	ctx, cancel := context.WithTimeout(context.Background(), briefly)
 	defer cancel()
-	_, err := ask(ctx, b.Conns, h, func(t *session.Table) (struct{}, bool) { return struct{}{}, t.KickLogin(h, user, login) })
+	_, err := ask(ctx, b.Conns, h, func(t *session.Table) (struct{}, bool) { return struct{}{}, t.Revoke(h, e) })
 	return err
 }
 

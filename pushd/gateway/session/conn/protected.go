@@ -11,8 +11,10 @@ import (
 
 // Access decides who a client is, and which names need authorization.
 type Access struct {
-	Verifier auth.Verifier    // nil if clients name themselves
-	Dialect  protocol.Dialect // nil if clients speak only the native protocol
+	Verifier auth.Verifier // nil if clients name themselves
+	// HasKey reports whether a key for tokens is in force. It is nil if the node accepts no tokens.
+	HasKey  func(auth.KeyID) bool
+	Dialect protocol.Dialect // nil if clients speak only the native protocol
 	// AuthenticatesNative is set if native clients log in with tokens or certificates. The groups of a dialect's
 	// application are then closed like all others, and its public channels need groups.public.
 	AuthenticatesNative bool

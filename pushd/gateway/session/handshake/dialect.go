@@ -24,6 +24,7 @@ func (h *Handshakes) admitDialect(slot uint32, r *wire.Request) {
 		return
 	}
 	c := h.switchToDialect(slot)
+	h.members.PermitDialect(slot)
 	if terms.Deadline > 0 {
 		c.SetExpiry(h.conns.Deadline(time.Now().Add(terms.Deadline)))
 		h.conns.Due(slot, conn.DueHandshake, time.Duration(h.conns.TTLMS(c))*time.Millisecond+h.loop.TickEvery())

@@ -169,10 +169,7 @@ func (h *Handshakes) authenticate(slot uint32, r *wire.Request) loginState {
 		return h.wait(slot, r, awaitingKeys, auth.Identity{})
 	case bad != nil:
 		h.reject(slot, why, bad, r)
-	case slices.ContainsFunc(id.Users, h.node.Router.Orders.Barred):
-		h.reject(slot, push.CloseKicked, barred, r)
-	case h.node.Router.Orders.LoginEnded(id.Users[0], id.Login):
-		h.reject(slot, push.CloseKicked, loginEnded, r)
+	case h.rejectRevoked(slot, r, id):
 	case r.Dispatch:
 		h.dispatch(slot, r, id.Users[0])
 	case r.AckOnly:

@@ -15,7 +15,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/dispatch"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
-	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/heartbeat"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
@@ -348,12 +347,6 @@ func (h *Handshakes) reject(slot uint32, why push.CloseReason, e *wire.HTTPError
 // tokens it could read what every user is sent.
 var foreignPage = &wire.HTTPError{Status: http.StatusForbidden, Code: "cross_origin",
 	Message: "a web page of another origin is connecting without a token: allow its origin (pushd --cors-allow-origins), or require tokens (--auth jwt)"}
-
-// barred answers a user whom a back end has sent away for a time.
-var barred = &wire.HTTPError{Status: http.StatusForbidden, Code: "barred", Message: router.ErrBarred.Error()}
-
-// loginEnded answers a token of a banned login.
-var loginEnded = &wire.HTTPError{Status: http.StatusForbidden, Code: barred.Code, Message: router.ErrLoginEnded.Error()}
 
 // shadowOnly answers a client of its own on a node that is a shadow. What a
 // shadow is sent was sent by another node already, so it must reach nobody.

@@ -9,6 +9,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
@@ -29,7 +30,7 @@ func (h *Handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 	h.members.Permit(slot, c, id)
 	claimed := len(id.Groups)
 	for _, u := range id.Users {
-		id.Groups = append(id.Groups, h.node.Router.Orders.Groups(u)...)
+		id.Groups = append(id.Groups, h.node.Router.Revocations.Groups(u)...)
 	}
 	start := h.positions.Begin(slot, r, id.Users, id.Groups)
 	defer start.End()
@@ -63,6 +64,7 @@ func (h *Handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 	})
 	codes, refused := h.members.SubscribeAll(slot, c, r.Subscriptions)
 	start.Finish(h.heartbeat.TimeoutMS(slot, c), func(pos string) { h.greet(slot, c, r, pos, codes) })
+	h.reportLostGroups(slot, c, r)
 	if unbound != nil {
 		h.out.Event(slot, c, protocol.Refused{Code: "group", Message: unbound.Error()})
 	} else if refused != nil {
@@ -131,8 +133,10 @@ func whyRefused(err error) push.CloseReason {
 		return push.CloseSessions
 	case errors.Is(err, router.ErrFull), errors.Is(err, router.ErrGroups):
 		return push.CloseMaxConns
-	case errors.Is(err, router.ErrBarred), errors.Is(err, router.ErrLoginEnded):
+	case errors.Is(err, revocation.ErrBarred), errors.Is(err, revocation.ErrLoginEnded):
 		return push.CloseKicked
+	case errors.Is(err, revocation.ErrRevoked):
+		return push.CloseExpired
 	}
 	return push.CloseAuth
 }

@@ -20,16 +20,17 @@ import (
 //
 //handover:checked
 type grant struct {
-	subject   string     `handover:"via Grants"`
-	users     []string   `handover:"via Grants"` // logged in with this token
-	groups    []string   `handover:"via Grants"` // the claim, whether the connection is in them or not
-	binds     patterns   `handover:"via Grants"`
-	publishes patterns   `handover:"via Grants"`
-	info      string     `handover:"via Grants"` // of the subject
-	logins    []string   `handover:"via Grants"`
-	anyLogin  bool       `handover:"via Grants"`
-	sid       push.Login `handover:"via Grants"`
-	expires   uint32     `handover:"via Grants"` // s of the clock, or never
+	subject   string          `handover:"via Grants"`
+	users     []string        `handover:"via Grants"` // logged in with this token
+	groups    []string        `handover:"via Grants"` // the claim, whether the connection is in them or not
+	binds     patterns        `handover:"via Grants"`
+	publishes patterns        `handover:"via Grants"`
+	info      string          `handover:"via Grants"` // of the subject
+	logins    []string        `handover:"via Grants"`
+	anyLogin  bool            `handover:"via Grants"`
+	sid       push.Login      `handover:"via Grants"`
+	expires   uint32          `handover:"via Grants"` // s of the clock, or never
+	token     auth.Credential `handover:"via Grants"`
 }
 
 // patterns is a binds claim, one pattern a line, interned because most tokens have the same.
@@ -53,11 +54,12 @@ func (g *grant) mayLogin(user string) bool {
 func (m *Set) newGrant(id auth.Identity, users []string) grant {
 	return grant{subject: id.Users[0], users: users, groups: slices.Clone(id.Groups), binds: patternsOf(id.Binds),
 		publishes: patternsOf(id.Publishes), info: id.Info,
-		logins: slices.Concat(id.Users[1:], id.Logins), anyLogin: id.AnyLogin, sid: id.Login, expires: m.conns.Deadline(id.Expires)}
+		logins: slices.Concat(id.Users[1:], id.Logins), anyLogin: id.AnyLogin, sid: id.Login, token: id.Credential, expires: m.conns.Deadline(id.Expires)}
 }
 
 // Permit records the rights of the token that opens a connection.
 func (m *Set) Permit(slot uint32, c *conn.Conn, id auth.Identity) {
+	m.tokens[slot].Credential = id.Credential
 	if m.access.Verifier == nil {
 		return
 	}
@@ -81,26 +83,12 @@ func (m *Set) storeClaims(slot uint32, binds patterns, sid push.Login) {
 	}
 }
 
-// HasLogin reports whether a token of the connection belongs to a user's login.
-func (m *Set) HasLogin(slot uint32, c *conn.Conn, user string, login push.Login) bool {
-	return login != 0 && slices.ContainsFunc(m.grantsOf(slot, c), func(g grant) bool { return g.subject == user && g.sid == login })
-}
-
-// LoginEnded reports whether a token of the connection belongs to a banned login.
-func (m *Set) LoginEnded(slot uint32, c *conn.Conn) bool {
-	orders := &m.node.Router.Orders
-	if !orders.Any() || m.sids[slot] == 0 && m.grants[slot] == nil {
-		return false
-	}
-	return slices.ContainsFunc(m.grantsOf(slot, c), func(g grant) bool { return orders.LoginEnded(g.subject, g.sid) })
-}
-
 // grantsOf returns the grants of a connection, oldest first. Changes go through setGrants.
 func (m *Set) grantsOf(slot uint32, c *conn.Conn) []grant {
 	if stored, ok := m.grants[slot]; ok {
 		return stored
 	}
-	g := grant{users: m.conns.Users(slot), binds: m.binds[slot], sid: m.sids[slot], expires: c.Expiry()}
+	g := grant{users: m.conns.Users(slot), binds: m.binds[slot], sid: m.sids[slot], token: m.tokens[slot].Credential, expires: c.Expiry()}
 	if len(g.users) > 0 {
 		g.subject = g.users[0]
 	}
@@ -138,6 +126,7 @@ func (m *Set) setGrants(slot uint32, c *conn.Conn, grants []grant) {
 	}
 	delete(m.grants, slot)
 	m.storeClaims(slot, g.binds, g.sid)
+	m.tokens[slot].Credential = g.token
 }
 
 // mayBind reports whether a token of the connection lets the client join a group by itself.
@@ -178,7 +167,7 @@ func (m *Set) allows(g *grant, group string) bool {
 func (m *Set) review(slot uint32, c *conn.Conn, grants []grant, loggedOut bool) (left []string) {
 	var assigned []string
 	for _, user := range m.conns.Users(slot) {
-		assigned = slices.Concat(assigned, m.node.Router.Orders.Groups(user), m.positions.FollowedGroups(user))
+		assigned = slices.Concat(assigned, m.node.Router.Revocations.Groups(user), m.positions.FollowedGroups(user))
 	}
 	for idx, was := range m.groups.Origins(c.Groups) {
 		name, now := m.node.Router.GroupName(idx), router.Origin(0)

@@ -7,6 +7,7 @@ import (
 	"unique"
 
 	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
@@ -24,9 +25,11 @@ func (m *Set) HandOver(slot uint32, c *conn.Conn, d *handover.Conn) {
 	slices.Reverse(d.Origins)
 	d.Binds, d.Seats = textOf(m.binds[slot]), m.rooms.HandOver(slot)
 	d.SID = uint64(m.sids[slot])
+	d.Issued, d.Key = m.tokens[slot].Issued, uint64(m.tokens[slot].Key)
 	for i, g := range m.grants[slot] {
 		d.Grants = append(d.Grants, handover.Grant{Subject: g.subject, Users: g.users, Groups: g.groups, Binds: textOf(g.binds),
-			Logins: g.logins, AnyUser: g.anyLogin, Expires: g.expires, Publishes: textOf(g.publishes), Info: g.info, SID: uint64(g.sid)})
+			Logins: g.logins, AnyUser: g.anyLogin, Expires: g.expires, Publishes: textOf(g.publishes), Info: g.info, SID: uint64(g.sid),
+			Issued: g.token.Issued, Key: uint64(g.token.Key)})
 		if i == 0 {
 			d.Binds, d.Logins, d.AnyUser = textOf(g.binds), append([]string{g.subject}, g.logins...), g.anyLogin
 		}
@@ -49,13 +52,15 @@ func patternsIn(text *string) (p patterns) {
 
 // takeOverRights restores the rights of a connection whose users and groups are in place.
 func (m *Set) takeOverRights(slot uint32, c *conn.Conn, d *handover.Conn) {
+	m.tokens[slot].Credential = auth.Credential{Issued: d.Issued, Key: auth.KeyID(d.Key)}
 	switch {
 	case m.access.Verifier == nil:
 		return
 	case len(d.Grants) > 0:
 		for _, g := range d.Grants {
 			m.grants[slot] = append(m.grants[slot], grant{subject: g.Subject, users: g.Users, groups: g.Groups, binds: patternsIn(g.Binds),
-				logins: g.Logins, anyLogin: g.AnyUser, expires: g.Expires, publishes: patternsIn(g.Publishes), info: g.Info, sid: push.Login(g.SID)})
+				logins: g.Logins, anyLogin: g.AnyUser, expires: g.Expires, publishes: patternsIn(g.Publishes), info: g.Info, sid: push.Login(g.SID),
+				token: auth.Credential{Issued: g.Issued, Key: auth.KeyID(g.Key)}})
 		}
 	case len(d.Users) > 1 || len(d.Logins) > 0 || d.AnyUser:
 		m.grants[slot] = splitRights(d, c.Expiry())
@@ -121,5 +126,6 @@ func (m *Set) TakeOver(slot uint32, c *conn.Conn, d *handover.Conn) (err error) 
 	m.takeOverRights(slot, c, d)
 	err = m.rooms.TakeOver(slot, d.Seats)
 	m.attendAll(slot, c, true)
+	m.staleKeys = m.staleKeys || m.LacksKey(slot, c, false)
 	return err
 }

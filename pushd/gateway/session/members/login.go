@@ -9,6 +9,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
@@ -48,15 +49,17 @@ func (s *Logins) Login(slot uint32, c *conn.Conn, cmd *protocol.Command) (lost p
 	default:
 		lost, err = s.loginWithToken(slot, c, cmd)
 	}
-	if err == nil && s.members.LoginEnded(slot, c) { // the ban came before the user had this connection
-		s.closeEnded(slot)
+	if err == nil && s.access.Verifier != nil {
+		s.closeIf(slot, c, s.members.Revoked(slot, c)) // the revocation came before the user had this connection
 	}
 	return lost, err
 }
 
-// closeEnded closes a connection whose login the back end has ended.
-func (s *Logins) closeEnded(slot uint32) {
-	s.out.End(slot, output.Graceful, push.CloseKicked, router.ErrLoginEnded.Error())
+// closeIf closes a connection if a revocation applies to it.
+func (s *Logins) closeIf(slot uint32, c *conn.Conn, revoked error) {
+	if revoked != nil {
+		s.out.End(slot, output.Graceful, CloseReason(c, revoked), revoked.Error())
+	}
 }
 
 func (s *Logins) addUser(slot uint32, c *conn.Conn, user, info string) error {
@@ -83,6 +86,9 @@ func (s *Logins) loginByName(slot uint32, c *conn.Conn, user string) (lost proto
 	if at < 0 {
 		return lost, fmt.Errorf("this connection's token does not allow logging in as user %q; log in with a token issued for that user", user)
 	}
+	if err := s.node.Router.Revocations.Check(user, 0, grants[at].token.Issued); err != nil {
+		return lost, err
+	}
 	if err := s.addUser(slot, c, user, s.members.infoOf(slot, user)); err != nil {
 		return lost, err
 	}
@@ -103,16 +109,19 @@ func (s *Logins) loginWithToken(slot uint32, c *conn.Conn, cmd *protocol.Command
 	user := id.Users[0]
 	grants := s.members.grantsOf(slot, c)
 	renews := func(g grant) bool { return g.subject == id.Users[0] }
-	if s.node.Router.Orders.LoginEnded(user, id.Login) {
-		if slices.ContainsFunc(grants, renews) { // the ban misses a connection whose earlier token has no known sid
-			s.closeEnded(slot)
+	if err := s.node.Router.Revocations.Check(user, id.Login, id.Issued); err != nil {
+		if errors.Is(err, revocation.ErrLoginEnded) && slices.ContainsFunc(grants, renews) { // the logout misses a connection whose earlier token has no known sid
+			s.closeIf(slot, c, err)
 		}
-		return lost, router.ErrLoginEnded
+		return lost, err
 	}
 	if cmd.User != "" {
 		user = cmd.User
 		if !id.MayLogin(user) {
 			return lost, fmt.Errorf("the token does not allow logging in as user %q", user)
+		}
+		if err := s.node.Router.Revocations.Check(user, 0, id.Issued); err != nil {
+			return lost, err
 		}
 	}
 	if c.Is(conn.FlagsTee) {
@@ -145,7 +154,11 @@ func (s *Logins) loginWithToken(slot uint32, c *conn.Conn, cmd *protocol.Command
 			s.tee.LoggedOut(slot, c, u)
 		}
 	}
-	added := slices.DeleteFunc(slices.Clone(fresh.groups), func(name string) bool { return slices.Contains(grants[at].groups, name) })
+	added := slices.DeleteFunc(slices.Clone(fresh.groups), func(name string) bool {
+		removal, _ := s.node.Router.Revocations.Removal(user, name)
+		invitedAgain := grants[at].token.Issued < removal.Stamp && removal.Stamp <= id.Issued
+		return slices.Contains(grants[at].groups, name) && !invitedAgain
+	})
 	grants[at] = fresh
 	lost = s.apply(slot, c, grants, added, len(dropped) > 0)
 	lost.Users = dropped

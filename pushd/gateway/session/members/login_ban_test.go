@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
@@ -32,14 +32,13 @@ func TestLoginBanClosesOnlyThatLogin(t *testing.T) {
 			open("bob sid=a"):              false,
 			open("bob sid=a", "ann sid=b"): false,
 		}
-		ban := router.LoginBan("ann", push.LoginOf("a"))
-		ban.Left = time.Hour
-		if err := r.Node.Router.Orders.Give(&ban); err != nil {
+		ban := revocation.Logout("ann", push.LoginOf("a"))
+		if err := r.Node.Router.Revocations.Give(&ban, time.Hour); err != nil {
 			t.Fatal(err)
 		}
 		for c, want := range closes {
 			var closed bool
-			r.Do(func() { closed = r.Table.KickLogin(c.h, ban.User, ban.Login()) })
+			r.Do(func() { closed = r.Table.Revoke(c.h, ban) })
 			if closed != want {
 				t.Errorf("connection %v: closed %v, want %v", c.h, closed, want)
 			}
@@ -62,9 +61,8 @@ func TestRenewalWithAnEndedLoginClosesTheConnection(t *testing.T) {
 	second := newHolder(r, "bob", nil)
 	second.login("ann")
 	other := newHolder(r, "bob sid=a", nil)
-	ban := router.LoginBan("ann", push.LoginOf("a"))
-	ban.Left = time.Hour
-	if err := r.Node.Router.Orders.Give(&ban); err != nil {
+	ban := revocation.Logout("ann", push.LoginOf("a"))
+	if err := r.Node.Router.Revocations.Give(&ban, time.Hour); err != nil {
 		t.Fatal(err)
 	}
 	for _, c := range []*holder{inherited, second} {

@@ -33,6 +33,8 @@ type Set struct {
 	grants    map[uint32][]grant    // of connections with several tokens or users; see grant
 	binds     map[uint32]patterns   // of the others, if their token has the claim
 	sids      map[uint32]push.Login // likewise
+	tokens    []firstToken          // by slot
+	staleKeys bool                  // see TakeStaleKeys
 }
 
 // SubscriptionVerifier checks a subscription token that has waited some time for its keys.
@@ -41,24 +43,24 @@ type SubscriptionVerifier func(token string, waited time.Duration) (auth.Subscri
 // New returns the users, groups and rights of a loop's connections.
 func New(r *conn.Records, access *conn.Access, doubt func(push.Handle), groups *router.Members, positions *position.Tracker, features *rooms.Set) *Set {
 	return &Set{conns: r, node: r.Node(), access: access, doubt: doubt, loop: r.Loop, groups: groups, rooms: features, positions: positions, grants: map[uint32][]grant{},
-		binds: map[uint32]patterns{}, sids: map[uint32]push.Login{}}
+		binds: map[uint32]patterns{}, sids: map[uint32]push.Login{}, tokens: conn.NewColumn[firstToken](r)}
 }
 
 // SetVerifier enables subscription tokens. Call it before the loop runs.
 func (m *Set) SetVerifier(verify SubscriptionVerifier) { m.verify = verify }
 
-// LoginAll logs users in, and stops at the first that is refused. It then refuses a token of a banned login. In this
-// order, a concurrent ban either is seen here or finds the connection.
+// LoginAll logs users in, and stops at the first that is refused. It then refuses a revoked token. In this
+// order, a concurrent revocation either is seen here or finds the connection.
 func (m *Set) LoginAll(slot uint32, c *conn.Conn, users []string, resume *replay.Resume) error {
 	for _, user := range users {
 		if err := m.login(slot, c, user, "", true, resume); err != nil {
 			return err
 		}
 	}
-	if m.LoginEnded(slot, c) {
-		return router.ErrLoginEnded
+	if len(users) == 1 && m.grants[slot] == nil {
+		return m.node.Router.Revocations.Check(users[0], m.sids[slot], m.tokens[slot].Issued)
 	}
-	return nil
+	return m.Revoked(slot, c)
 }
 
 // login makes a user reachable over the connection. info is for the presence groups that it is in already.
@@ -85,7 +87,7 @@ func (m *Set) login(slot uint32, c *conn.Conn, user, info string, noLogout bool,
 			return err
 		}
 	}
-	for _, g := range m.node.Router.Orders.Groups(user) {
+	for _, g := range m.node.Router.Revocations.Groups(user) {
 		if err := m.Bind(slot, c, g, router.ByBackEnd); err != nil { // one that is in too many groups stays as it is
 			m.countJoinFailure(slot, c, g, err)
 		}
@@ -134,7 +136,7 @@ func (m *Set) SubscribeAll(slot uint32, c *conn.Conn, subscriptions []wire.Subsc
 			m.rooms.SendLast(slot, s.Group, last)
 		}
 		if refusal == "forbidden" && s.Token == "" && !m.access.Anonymous(c) {
-			err = errors.New("no subscription token was sent, so the token's groups or binds claim must include the group")
+			err = notAllowed{errors.New("no subscription token was sent, so the token's groups or binds claim must include the group")}
 		}
 		m.CountSubscribe(slot, c, s.Group, refusal, err)
 		codes = append(codes, cmp.Or(m.RefusalReason(slot, s.Group, err), refusal))
@@ -152,17 +154,9 @@ func (m *Set) SubscribeAll(slot uint32, c *conn.Conn, subscriptions []wire.Subsc
 	return codes, nil
 }
 
-// RefusalReason returns "removed" if a join has failed with err and a back end keeps the user out, or else "".
-func (m *Set) RefusalReason(slot uint32, group string, err error) string {
-	if err != nil && m.node.Router.Orders.KeptOut(m.conns.Users(slot), group) {
-		return "removed"
-	}
-	return ""
-}
-
 // Bind joins a group, or adds a reason to a membership that exists.
 func (m *Set) Bind(slot uint32, c *conn.Conn, group string, origin router.Origin) error {
-	fresh, err := m.add(slot, c, group, origin)
+	fresh, err := m.add(slot, c, group, origin, nil)
 	if !fresh {
 		return err
 	}
@@ -175,12 +169,12 @@ func (m *Set) Bind(slot uint32, c *conn.Conn, group string, origin router.Origin
 }
 
 // add is Bind without presence and the last value. fresh says that the connection was no member before.
-func (m *Set) add(slot uint32, c *conn.Conn, group string, origin router.Origin) (fresh bool, _ error) {
+func (m *Set) add(slot uint32, c *conn.Conn, group string, origin router.Origin, pass *protocol.Pass) (fresh bool, _ error) {
 	if err := m.access.CheckProtected(c, protocol.UseJoin, group); err != nil {
 		return false, err
 	}
-	if m.node.Router.Orders.Any() && m.node.Router.Orders.KeptOut(m.conns.Users(slot), group) {
-		return false, fmt.Errorf("a back end has removed a user of this connection from group %q", group)
+	if m.isRemoved(slot, c, group, origin, pass) {
+		return false, fmt.Errorf("%w from group %q", errRemoved, group)
 	}
 	idx, err := m.node.Router.GroupJoin(group, m.loop.Index)
 	if err != nil {

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
@@ -15,10 +15,13 @@ import (
 // What a back end says of a user holds for open connections and for those to come.
 func TestBackEndSaysWhoIsInAGroup(t *testing.T) {
 	r := sessiontest.New(t)
-	orders := &r.Node.Router.Orders
 	order := func(user, group string, in bool) {
 		t.Helper()
-		if err := orders.Give(&router.Order{User: user, Group: group, In: in}); err != nil {
+		e := revocation.Removal(user, group)
+		if in {
+			e = revocation.Addition(user, group)
+		}
+		if err := r.Node.Router.Revocations.Give(&e, time.Hour); err != nil {
 			t.Fatal(err)
 		}
 		for _, h := range r.Node.Router.Sessions(user) {
@@ -66,7 +69,7 @@ func TestBackEndSaysWhoIsInAGroup(t *testing.T) {
 // A resuming client may have missed messages of a group that a back end assigned, as of a group that it requested.
 func TestOrderedGroupsCountForResumption(t *testing.T) {
 	r := sessiontest.New(t)
-	if err := r.Node.Router.Orders.Give(&router.Order{User: "ann", Group: "news", In: true}); err != nil {
+	if err := r.Node.Router.Revocations.Give(new(revocation.Addition("ann", "news")), time.Hour); err != nil {
 		t.Fatal(err)
 	}
 	c := r.Stream("user=ann&resume=1", "*/*")
@@ -79,7 +82,7 @@ func TestOrderedGroupsCountForResumption(t *testing.T) {
 func TestBarredUserStaysAway(t *testing.T) {
 	r := sessiontest.New(t)
 	c := r.WS("user=bob")
-	if err := r.Node.Router.Orders.Give(&router.Order{User: "ann", Left: time.Hour}); err != nil {
+	if err := r.Node.Router.Revocations.Give(new(revocation.Ban("ann")), time.Hour); err != nil {
 		t.Fatal(err)
 	}
 	c.Ask(`{"type":"login","user":"ann"}`, "error", "login")
@@ -95,7 +98,7 @@ func TestBarredUserStaysAway(t *testing.T) {
 	page.Send(sessiontest.Request(push.ProtoWS, "user=ann", "Sec-WebSocket-Protocol: push.v1"))
 	page.Response(101)
 	page.ExpectClose(push.CloseKicked)
-	if err := r.Node.Router.Orders.Give(&router.Order{User: "ann", Left: 0}); err != nil {
+	if err := r.Node.Router.Revocations.Give(new(revocation.Ban("ann").Lift()), 0); err != nil {
 		t.Fatal(err)
 	}
 	r.WS("user=ann")

@@ -34,8 +34,11 @@ func (m *Set) join(slot uint32, c *conn.Conn, cmd *protocol.Command, usual rooms
 		if needsKeys(err) {
 			return string(auth.CodeKeys), err
 		} else if err != nil {
-			return "forbidden", fmt.Errorf("the subscription token was rejected: %w", err)
+			return "forbidden", notAllowed{fmt.Errorf("the subscription token was rejected: %w", err)}
 		}
+	} else if pass != nil { // a dialect's signature names the connection, so it is no older
+		pass = new(*pass)
+		pass.Issued = m.tokens[slot].Issued
 	}
 	switch {
 	case pass != nil:
@@ -48,7 +51,7 @@ func (m *Set) join(slot uint32, c *conn.Conn, cmd *protocol.Command, usual rooms
 		if origin != 0 {
 			break
 		}
-		return "forbidden", fmt.Errorf("no subscription token was sent, and the token of this connection does not allow group %q: its binds claim must include the group", group)
+		return "forbidden", notAllowed{fmt.Errorf("no subscription token was sent, and the token of this connection does not allow group %q: its binds claim must include the group", group)}
 	}
 	if cmd.Members && c.Is(conn.FlagGuest) {
 		return "forbidden", errors.New("guests get no member list: connect with a token")
@@ -62,11 +65,12 @@ func (m *Set) join(slot uint32, c *conn.Conn, cmd *protocol.Command, usual rooms
 	if c.Queue.Dialect && pass != nil && pass.Member != "" {
 		m.alias(slot, c, pass.Member, true) // first, so that a concurrent ban either is seen here or finds the connection
 		defer m.alias(slot, c, pass.Member, false)
-		if orders := &m.node.Router.Orders; orders.Barred(pass.Member) || orders.KeptOut([]string{pass.Member}, group) {
-			return "forbidden", errors.New("a back end has banned this user, or removed them from the group")
+		record := m.node.Router.Revocations
+		if removal, ok := record.Removal(pass.Member, group); ok && pass.Issued < removal.Stamp || record.Check(pass.Member, 0, pass.Issued) != nil {
+			return "forbidden", errors.New("a back end has banned this user, removed them from the group, or changed their rights since the connection was opened")
 		}
 	}
-	fresh, err := m.add(slot, c, group, origin)
+	fresh, err := m.add(slot, c, group, origin, pass)
 	switch {
 	case err != nil:
 		return "group", err
@@ -97,7 +101,7 @@ func (m *Set) assignedBy(slot uint32, c *conn.Conn, group string) (origin router
 		origin |= router.ByToken
 	}
 	for _, user := range m.conns.Users(slot) {
-		if slices.Contains(m.node.Router.Orders.Groups(user), group) || slices.Contains(m.positions.FollowedGroups(user), group) {
+		if slices.Contains(m.node.Router.Revocations.Groups(user), group) || slices.Contains(m.positions.FollowedGroups(user), group) {
 			origin |= router.ByBackEnd
 		}
 	}
@@ -148,7 +152,10 @@ func (m *Set) passOf(slot uint32, c *conn.Conn, group, token string) (*protocol.
 	case s.Conn != "" && s.Conn != push.ConnID{Epoch: m.node.Epoch, Handle: h}.String():
 		return nil, errors.New("its \"conn\" claim names another connection")
 	}
-	return &protocol.Pass{Member: cmp.Or(s.Member, s.User), Info: cmp.Or(s.Info, m.infoOf(slot, cmp.Or(s.Member, s.User))), Publish: s.Publish, User: s.User}, nil
+	if err := m.node.Router.Revocations.Check(s.User, 0, s.Issued); err != nil {
+		return nil, err
+	}
+	return &protocol.Pass{Issued: s.Issued, Key: uint64(s.Key), Member: cmp.Or(s.Member, s.User), Info: cmp.Or(s.Info, m.infoOf(slot, cmp.Or(s.Member, s.User))), Publish: s.Publish, User: s.User}, nil
 }
 
 // changePass replaces the pass of a member. Its name stays listed, because a leave takes some seconds.

@@ -44,7 +44,7 @@ func (a *admissions) isLimited(slot uint32, c *conn.Conn, group string, origin r
 func (a *admissions) isOnlyFollowed(slot uint32, group string, origin router.Origin) bool {
 	t := a.tracker
 	return origin == router.ByBackEnd && t.Follows(slot, group) && !slices.ContainsFunc(t.conns.Users(slot), func(user string) bool {
-		return slices.Contains(t.node.Router.Orders.Groups(user), group)
+		return slices.Contains(t.node.Router.Revocations.Groups(user), group)
 	})
 }
 

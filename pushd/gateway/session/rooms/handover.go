@@ -19,6 +19,8 @@ type seatRecord struct {
 	user    string         `handover:"4"`
 	publish bool           `handover:"5"`
 	listing *listingRecord `handover:"6"` // nil unless the seat listens
+	issued  int64          `handover:"7"`
+	key     uint64         `handover:"8"`
 }
 
 //handover:list
@@ -31,7 +33,8 @@ type listingRecord struct {
 // HandOver encodes the seats of a connection.
 func (s *Set) HandOver(slot uint32) (e handover.Enc) {
 	for _, st := range s.seats[slot] {
-		saved := seatRecord{group: st.group, member: st.pass.Member, info: st.pass.Info, user: st.pass.User, publish: st.pass.Publish}
+		saved := seatRecord{group: st.group, member: st.pass.Member, info: st.pass.Info, user: st.pass.User, publish: st.pass.Publish,
+			issued: st.pass.Issued, key: st.pass.Key}
 		if st.listens {
 			saved.listing = &listingRecord{state: st.state, last: st.last, epoch: st.epoch, stamp: st.stamp}
 		}
@@ -50,6 +53,8 @@ func (s *Set) TakeOver(slot uint32, record []byte) error {
 		st.pass.Info = saved.info
 		st.pass.User = saved.user
 		st.pass.Publish = saved.publish
+		st.pass.Issued = saved.issued
+		st.pass.Key = saved.key
 		if saved.listing != nil {
 			s.restoreListing(st, saved.listing)
 		}

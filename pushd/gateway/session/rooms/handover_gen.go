@@ -45,6 +45,14 @@ func (r *seatsRecord) Decode(record []byte) (err error) {
 				r.seats[len(r.seats)-1].listing = new(listingRecord)
 				r.seats[len(r.seats)-1].listing.decodeList(&f)
 			}
+		case 7:
+			if len(r.seats) > 0 {
+				r.seats[len(r.seats)-1].issued = int64(f.Int())
+			}
+		case 8:
+			if len(r.seats) > 0 {
+				r.seats[len(r.seats)-1].key = uint64(f.Uint)
+			}
 		default:
 			err = cmp.Or(err, f.Unknown())
 		}
@@ -62,6 +70,8 @@ func (r *seatRecord) Append(e *handover.Enc) {
 	if r.listing != nil {
 		r.listing.appendList(e, 6)
 	}
+	e.Int(7, int64(r.issued))
+	e.Uint(8, uint64(r.key))
 }
 
 // Decode sets the fields that a record has, and appends to slices. Byte slices refer to the record.
@@ -83,6 +93,10 @@ func (r *seatRecord) Decode(record []byte) (err error) {
 		case 6:
 			r.listing = new(listingRecord)
 			r.listing.decodeList(&f)
+		case 7:
+			r.issued = int64(f.Int())
+		case 8:
+			r.key = uint64(f.Uint)
 		default:
 			err = cmp.Or(err, f.Unknown())
 		}

@@ -4,6 +4,7 @@
 package rooms
 
 import (
+	"iter"
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/push"
@@ -85,6 +86,17 @@ func (s *Set) Pass(slot uint32, group string) protocol.Pass {
 		return st.pass
 	}
 	return protocol.Pass{}
+}
+
+// Passes yields the passes of a connection.
+func (s *Set) Passes(slot uint32) iter.Seq[protocol.Pass] {
+	return func(yield func(protocol.Pass) bool) {
+		for _, st := range s.seats[slot] {
+			if st.pass != (protocol.Pass{}) && !yield(st.pass) {
+				return
+			}
+		}
+	}
 }
 
 // Member returns the name that a pass gives a connection in a group, or "".

@@ -90,6 +90,8 @@ func (claimTokens) Verify(token string, _ time.Duration) (auth.Identity, error) 
 			id.Logins = list
 		case "sid":
 			id.Login = push.LoginOf(value)
+		case "iat": // µs since 1970
+			id.Issued, _ = strconv.ParseInt(value, 10, 64)
 		case "ttl":
 			ttl, _ := time.ParseDuration(value)
 			id.Expires = time.Now().Add(ttl)
