@@ -54,6 +54,22 @@ func (a *API) EndLogin(ctx context.Context, user, sid string, d time.Duration) (
 	return call[Kicked](ctx, a, request{method: http.MethodDelete, path: []string{"users", user, "logins", sid}, query: url.Values{"bar": {d.String()}}})
 }
 
+// RevokeTokens says that a user's rights have changed. The nodes refuse the user's earlier tokens, and the user's clients
+// reconnect with new ones.
+func (a *API) RevokeTokens(ctx context.Context, user string) (Kicked, error) {
+	return call[Kicked](ctx, a, request{method: http.MethodDelete, path: []string{"users", user, "tokens"}})
+}
+
+// RestoreTokens undoes RevokeTokens.
+func (a *API) RestoreTokens(ctx context.Context, user string) (Kicked, error) {
+	return call[Kicked](ctx, a, request{method: http.MethodPut, path: []string{"users", user, "tokens"}})
+}
+
+// LiftRemoval undoes RemoveMember for the user's earlier tokens. Unlike AddMember, it adds no connection to the group.
+func (a *API) LiftRemoval(ctx context.Context, group, user string) (Moved, error) {
+	return call[Moved](ctx, a, request{method: http.MethodDelete, path: []string{"groups", group, "removals", user}})
+}
+
 // Members lists up to 1,000 users of a group whose names sort after a name, which may be empty.
 func (a *API) Members(ctx context.Context, group, after string) (Members, error) {
 	return call[Members](ctx, a, request{path: []string{"groups", group, "members"}, query: url.Values{"after": {after}}})
@@ -64,7 +80,7 @@ func (a *API) AddMember(ctx context.Context, group, user string) (Moved, error) 
 	return call[Moved](ctx, a, request{method: http.MethodPut, path: []string{"groups", group, "members", user}})
 }
 
-// RemoveMember removes a user from a group, whatever their token allows.
+// RemoveMember removes a user from a group, and ends their follow. A later token that names the group admits them again.
 func (a *API) RemoveMember(ctx context.Context, group, user string) (Moved, error) {
 	return call[Moved](ctx, a, request{method: http.MethodDelete, path: []string{"groups", group, "members", user}})
 }

@@ -22,11 +22,20 @@ type Followed struct {
 // User is the state of a user.
 type User struct {
 	Coverage
-	Node          string    `json:"node"`
-	Online        bool      `json:"online"`   // on any node
-	Sessions      []Session `json:"sessions"` // on Node
-	BarredSeconds float64   `json:"barred_seconds"`
-	Elsewhere     []User    `json:"elsewhere"` // the same for the other nodes
+	Node          string       `json:"node"`
+	Online        bool         `json:"online"`   // on any node
+	Sessions      []Session    `json:"sessions"` // on Node
+	BarredSeconds float64      `json:"barred_seconds"`
+	Elsewhere     []User       `json:"elsewhere"`   // the same for the other nodes
+	Revocations   []Revocation `json:"revocations"` // the latest first
+}
+
+// Revocation is something that a back end has taken from a user. It applies to the tokens that were issued before At.
+type Revocation struct {
+	Kind  string    `json:"kind"` // ban, login, tokens, group or erasure
+	Group string    `json:"group"`
+	At    time.Time `json:"at"`
+	Until time.Time `json:"until"` // the end of its effect on later tokens, if it has any
 }
 
 // Session is a connection of a user.

@@ -63,7 +63,7 @@ async function sign(secret: string, { user, ttl, info, audience, issuer }: Claim
   const key = utf8(secret.replace(/[\r\n]+$/, ""));
   if (key.length < 32) throw failure("bad_secret", "the token secret needs at least 32 bytes: create it with openssl rand -hex 32");
   if (!user || typeof user !== "string" || !Number.isFinite(ttl) || ttl <= 0) throw failure("bad_claims", "a token needs a user name and a positive ttl in seconds");
-  const payload = { ...claims, exp: Math.ceil(Date.now() / 1000 + ttl), member_info: info, aud: audience, iss: issuer };
+  const payload = { ...claims, iat: Date.now() / 1000, exp: Math.ceil(Date.now() / 1000 + ttl), member_info: info, aud: audience, iss: issuer };
   const pem = secret.includes("-----BEGIN ");
   const text = [{ alg: pem ? "ES256" : "HS256", typ: "JWT" }, payload].map(part => base64url(utf8(JSON.stringify(part)))).join(".");
   const signature = pem
@@ -145,7 +145,12 @@ export interface User extends Coverage {
   sessions: { conn: string; proto: string; age_seconds?: number; groups?: string[] }[];
   barred_seconds?: number;
   elsewhere?: User[];
+  /** The latest first. */
+  revocations?: Revocation[];
 }
+
+/** Something that a back end has taken from a user. It applies to the tokens that were issued before `at`, and until `until` also to later ones. */
+export interface Revocation { kind: "ban" | "login" | "tokens" | "group" | "erasure"; group?: string; at: string; until?: string }
 
 export interface Members extends Coverage { count: number; members: { user: string; connections: number }[]; more?: boolean }
 export interface Moved extends Coverage { connections: number; refused?: string }
@@ -195,16 +200,26 @@ export interface ServerApi {
   readonly dispatch: (user: string) => Promise<string[]>;
 }
 
-/** What `serverApi` returns. It is a type of its own, so that existing implementations of `ServerApi` stay complete. */
+/** Further calls. It is a type of its own, so that existing implementations of `ServerApi` stay complete. */
 export interface FullServerApi extends ServerApi {
   /** `follow` or `unfollow` with the whole response, which names the nodes that may not have applied the change. */
   readonly setFollow: (user: string, group: string, follow: boolean) => Promise<Followed>;
 }
 
+/** The calls that take something back. They are a type of their own for the same reason. */
+export interface RevokingServerApi extends FullServerApi {
+  /** Says that a user's rights have changed. The nodes refuse the user's earlier tokens, and the user's clients reconnect with new ones. */
+  readonly revokeTokens: (user: string) => Promise<Kicked>;
+  /** Undoes `revokeTokens`. */
+  readonly restoreTokens: (user: string) => Promise<Kicked>;
+  /** Undoes `removeMember` for the user's earlier tokens. Unlike `addMember`, it adds no connection to the group. */
+  readonly liftRemoval: (group: string, user: string) => Promise<Moved>;
+}
+
 const timeoutMs = 30_000; // of one call
 
 /** Returns the server API at an address such as `http://127.0.0.1:7401`. */
-export function serverApi(node: string, options: Options = {}): FullServerApi {
+export function serverApi(node: string, options: Options = {}): RevokingServerApi {
   async function call<T>(method: string, path: string[], query: Record<string, string | number | undefined> = {}, body?: object): Promise<T> {
     // fetch resolves dot segments, even percent-encoded ones, so these names would reach another route.
     if (path.some(name => !name || /^\.\.?$/.test(name))) throw failure("bad_name", 'a name in a path must not be empty, "." or ".."');
@@ -228,6 +243,9 @@ export function serverApi(node: string, options: Options = {}): FullServerApi {
     kick: user => call("DELETE", ["users", user, "sessions"]),
     ban: (user, bar) => bar ? call("DELETE", ["users", user, "sessions"], { bar }) : Promise.reject(failure("bad_field", 'a ban needs a duration such as "10m"')),
     endLogin: (user, sid, bar) => call("DELETE", ["users", user, "logins", sid], { bar }),
+    revokeTokens: user => call("DELETE", ["users", user, "tokens"]),
+    restoreTokens: user => call("PUT", ["users", user, "tokens"]),
+    liftRemoval: (group, user) => call("DELETE", ["groups", group, "removals", user]),
     members: (group, after) => call("GET", ["groups", group, "members"], { after }),
     addMember: (group, user) => call("PUT", ["groups", group, "members", user]),
     removeMember: (group, user) => call("DELETE", ["groups", group, "members", user]),

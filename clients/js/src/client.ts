@@ -513,6 +513,7 @@ export class Client implements Connection {
     if (code === 4000 && reason.startsWith("malformed") && !this.#options.token && this.#pingMs) code = 4201;
     const refused = this.#token !== undefined && (code === 4000 || code === 4201);
     if (refused) this.#token = undefined;
+    if (code === 4201) this.#options.onRefused?.();
     if (refused && !this.#fresh) {
       void this.#attempt(); // with a new token
       return;

@@ -50,6 +50,8 @@ export type Ask = (command: object) => Promise<Frame>;
 export interface Extension {
   /** Sees each frame first, and may change it. */
   onFrame?(frame: Frame): void;
+  /** The node has asked for a new token. */
+  onRefused?(): void;
   /** Returns the function that sends binds and unbinds. */
   extend?(ask: Ask, reconnect: () => void): Ask;
   /** Reports whether a request without WebSocket must leave a group out for now. */

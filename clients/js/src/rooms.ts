@@ -274,6 +274,10 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
       rooms.template = { fetch: send, url, init };
       return send(await rooms.complete(url, true), init);
     },
+    // The rights behind a refused token may have changed for the subscription tokens too.
+    onRefused() {
+      for (const group of rooms.groups.values()) if (group.token) group.token.at = 0;
+    },
     onState(state, why) {
       if (state !== "open") {
         rooms.socket = undefined;
