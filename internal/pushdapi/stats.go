@@ -88,6 +88,9 @@ type Stats struct {
 	// last dedup.window.
 	DedupShortSeconds float64 `json:"dedup_short_seconds,omitempty" added:"9"`
 
+	// Revocations is the number of entries in the node's record of revocations.
+	Revocations int64 `json:"revocations,omitempty" added:"9"`
+
 	// PastConnections repeats the connections in Series, with a count for every 10 s of the last minutes. The
 	// newest count is last. The key is an application, or "" for the node.
 	PastConnections map[string][]int64 `json:"past_connections,omitempty"`

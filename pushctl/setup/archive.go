@@ -15,8 +15,8 @@ import (
 )
 
 const (
-	archiveFormat = 1
-	// formatWithoutCA is for a fleet that was not created with pushctl init. An earlier pushctl would restore it without a CA.
+	archiveFormat = 3
+	// formatWithoutCA is format 1 with the meaning of manifest.WithoutCA.
 	formatWithoutCA = 2
 
 	passphraseMin = 16        // bytes
@@ -32,6 +32,10 @@ type manifest struct {
 	HasStore bool                  `json:"has_store"`
 	// Regions has the region of each shard whose nodes are all in one; "" is the main shard.
 	Regions map[string]string `json:"regions,omitempty"`
+	// WithoutCA marks a fleet that was not created with pushctl init.
+	WithoutCA bool `json:"without_ca,omitempty"`
+	// Revocations has the lines of a node's record of revocations.
+	Revocations string `json:"revocations,omitempty"`
 }
 
 // writeArchive verifies the store's backup while it copies it.
@@ -46,6 +50,9 @@ func writeArchive(to io.Writer, passphrase string, m *manifest, store io.Reader)
 		return err
 	}
 	text, err := json.Marshal(m)
+	if len(text) > manifestMax {
+		return fmt.Errorf("the keepers' state and the revocations need %d MiB, and a backup holds %d MiB of them: lower tokens.lifetime_max, so that revocations expire sooner", len(text)>>20+1, manifestMax>>20)
+	}
 	if err == nil {
 		_, err = w.Write(text)
 	}
@@ -95,8 +102,9 @@ func readDecrypted(r io.Reader, use func(*manifest, io.Reader) error) (*manifest
 	if err := decoder.Decode(m); err != nil {
 		return nil, fmt.Errorf("the file is truncated or damaged: %w", err)
 	}
-	if m.Format != archiveFormat && m.Format != formatWithoutCA {
-		return nil, fmt.Errorf("the file has format version %d, but this pushctl reads up to version %d", m.Format, formatWithoutCA)
+	if m.Format < 1 || m.Format > archiveFormat {
+		return nil, fmt.Errorf("the file has format version %d, but this pushctl reads up to version %d", m.Format, archiveFormat)
 	}
+	m.WithoutCA = m.WithoutCA || m.Format == formatWithoutCA
 	return m, use(m, io.MultiReader(decoder.Buffered(), r))
 }

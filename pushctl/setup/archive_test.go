@@ -22,7 +22,7 @@ func FuzzArchive(f *testing.F) {
 	if _, err := readDecrypted(bytes.NewReader(whole.Bytes()), (*manifest).verify); err != nil {
 		f.Fatal(err)
 	}
-	for _, seed := range []string{whole.String(), `{"format":1}`, `{"format":2}`, `{"format":3}`, `{"format":1,"has_store":true}`, "null"} {
+	for _, seed := range []string{whole.String(), `{"format":1}`, `{"format":2}`, `{"format":3,"revocations":"x"}`, `{"format":4}`, `{"format":1,"has_store":true}`, "null"} {
 		f.Add([]byte(seed))
 	}
 	f.Fuzz(func(t *testing.T, data []byte) {
@@ -34,7 +34,7 @@ func FuzzArchive(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if m.Format != archiveFormat && m.Format != formatWithoutCA {
+		if m.Format < 1 || m.Format > archiveFormat || m.Format == formatWithoutCA && !m.WithoutCA {
 			t.Errorf("accepted format %d", m.Format)
 		}
 		_, err = readDecrypted(bytes.NewReader(data[:len(data)-1]), (*manifest).verify)

@@ -80,7 +80,7 @@ func (h *host) openBackup(o *app.Options, c *cli.Context) (err error) {
 		return fmt.Errorf("cannot restore %s: %w; nothing was changed: use a complete backup and its passphrase", c.String("restore"), err)
 	}
 	switch {
-	case m.Format == formatWithoutCA:
+	case m.WithoutCA:
 		return errors.New("this backup is from a fleet that was not created with pushctl init, so nothing was changed: start new keepers and nodes, and run pushctl restore")
 	case h.installed == nil || exists(h.identity(pushd).Path(identity.ReplacedFile)):
 	case h.journal.Restore.isOf(m) && c.Bool("drill") && !h.journal.Restore.Drill && (h.journal.restoring() || !c.Bool("replace")):
@@ -178,6 +178,9 @@ func (h *host) restore(o *app.Options, c *cli.Context) error {
 	if err == nil {
 		err = h.once(&r.Done, stepKeepers, func() error { return h.restoreKeepers(c.Context, o) })
 	}
+	if err == nil && h.backup.Revocations != "" {
+		err = h.restoreRevocations(c.Context, o)
+	}
 	var joins []string
 	if err == nil && h.backup.HasStore {
 		joins, err = h.restoreShards(c.Context, o, c.String("restore"))
@@ -202,7 +205,10 @@ func (h *host) restore(o *app.Options, c *cli.Context) error {
 	for _, t := range h.backup.Fleet.Tokens {
 		tokens = append(tokens, t.Name)
 	}
-	fmt.Fprintln(o.Err, revivalWarning(tokens))
+	if len(tokens) > 0 {
+		fmt.Fprintln(o.Err, revivalWarning(tokens))
+	}
+	fmt.Fprintln(o.Err, "warning: the revocations, deletions and erasures since the backup were lost with the fleet, so your back end must repeat them")
 	if r.Drill {
 		fmt.Fprintln(o.Err, "this fleet is a drill: it sends no webhooks, orders no certificates and tests no public URLs; keep real clients away from it")
 	} else { // the first gateway may be newer than the backup
@@ -220,13 +226,9 @@ func (h *host) restore(o *app.Options, c *cli.Context) error {
 	return nil
 }
 
-// revivalWarning says what a restore brings back. tokens are the API tokens that the backup makes valid.
+// revivalWarning names the API tokens that a restore makes valid.
 func revivalWarning(tokens []string) string {
-	text := "warning: users that were erased after the backup have their data again, so repeat pushctl erase for them"
-	if len(tokens) == 0 {
-		return text
-	}
-	return table.Safe(text + "; these API tokens are valid again, so revoke any that you had revoked since: " + strings.Join(tokens, ", "))
+	return table.Safe("warning: these API tokens are valid again, so revoke any that you had revoked since: " + strings.Join(tokens, ", "))
 }
 
 // awaitStore returns when the node has noticed that the pause for the restore has ended.

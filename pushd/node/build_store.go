@@ -68,7 +68,7 @@ func (n *Node) storeMaintenance() admin.Store {
 		return nil
 	}
 	return maintain.New(maintain.Config{Store: n.inbox, Shard: n.cfg.Fleet.Shard, Replica: n.member.Replica, Dir: n.cfg.StateDir, Log: n.log,
-		Removed: n.peers.IsRemoved,
+		Removed: n.peers.IsRemoved, Revocations: n.revocations,
 		Ask: func(ctx context.Context, node, question string) []byte {
 			if node == n.cfg.NodeName {
 				return n.answer(ctx, question)

@@ -15,6 +15,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/timeline"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
@@ -86,6 +87,8 @@ type Config struct {
 	Timeline *timeline.Log
 	// Store maintains the message store; nil for none.
 	Store Store
+	// Revocations is the node's record; nil stands for an empty one.
+	Revocations *revocation.Record
 	// Erase removes a user from the fleet. An error is the store's.
 	Erase func(ctx context.Context, user string) (pushdapi.Erased, error)
 	// GrantCheck lets the clients of a check connect; it may be nil.
@@ -134,6 +137,9 @@ func New(c Config) *API {
 	}
 	if c.Closed == nil {
 		c.Closed = stats.NewClosed(1)
+	}
+	if c.Revocations == nil {
+		c.Revocations, _ = revocation.Open(revocation.Config{Knobs: revocation.NewKnobs(knob.NewRegistry())}) // it has no file
 	}
 	if c.Counters == nil {
 		c.Counters = new(prom.Floor)

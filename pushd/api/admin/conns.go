@@ -20,7 +20,9 @@ func (a *API) stats(r *http.Request, _ url.Values) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &s.Stats, nil
+	stats := s.Stats // the sample is shared
+	stats.Revocations = a.c.Revocations.Len()
+	return &stats, nil
 }
 
 func (a *API) top(r *http.Request, q url.Values) (any, error) {

@@ -25,7 +25,8 @@ func TestRightsOfEveryRoute(t *testing.T) {
 		"POST /v1/check/grants", "POST /v1/impact/ack", "POST /v1/drain", "DELETE /v1/drain", "GET /v1/tee", "GET /v1/tee/secret", "DELETE /v1/tee"} {
 		allowed[route] = []string{"operate", "admin"}
 	}
-	for _, route := range []string{"GET /v1/store/backup", "POST /v1/store/restore", "POST /v1/store/import", "POST /v1/store/resume", "POST /v1/store/shrink", "POST /v1/erase", "POST /v1/probe"} {
+	for _, route := range []string{"GET /v1/store/backup", "POST /v1/store/restore", "POST /v1/store/import", "POST /v1/store/resume", "POST /v1/store/shrink",
+		"GET /v1/revocations", "POST /v1/revocations", "POST /v1/erase", "POST /v1/probe"} {
 		allowed[route] = []string{"admin"}
 	}
 	tokens := []keeperapi.Token{{Name: "read", Role: "read"}, {Name: "operate", Role: "operate"}, {Name: "admin", Role: "admin"}, {Name: "publish", Role: "publish"},

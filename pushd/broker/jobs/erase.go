@@ -25,3 +25,18 @@ func Without(key string, record []byte, user string) []byte {
 	record, _ = json.Marshal(users) // strings only
 	return record
 }
+
+// WithoutAll is Without for all users for whom erased is true. It returns the record itself if it lists none of them.
+func WithoutAll(key string, record []byte, erased func(user string) bool) []byte {
+	users := Recipients(key, record)
+	if !slices.ContainsFunc(users, erased) {
+		return record
+	}
+	for i, user := range users {
+		if erased(user) {
+			users[i] = ""
+		}
+	}
+	record, _ = json.Marshal(users) // strings only
+	return record
+}

@@ -497,8 +497,9 @@ func TestRestoreIntoRunningFleet(t *testing.T) {
 		r, err := f.nodes[0].api.Send(t.Context(), pushdapi.Send{User: "erin", Class: "stored", Data: []byte("1")})
 		return err == nil && r.Stored == 1
 	})
-	run("since: revoked", "restore", file, "--passphrase-file", passphrase, "--dry-run")
-	run("restored the backup", "restore", file, "--passphrase-file", passphrase)
+	run("stay as they are", "restore", file, "--passphrase-file", passphrase, "--dry-run")
+	run("since: revoked", "restore", file, "--passphrase-file", passphrase, "--all", "--dry-run")
+	run("restored the backup", "restore", file, "--passphrase-file", passphrase, "--all")
 	run("revoked", "keeper", "tokens")
 	traffic.check(f.nodes[3])
 }

@@ -34,6 +34,9 @@ type Restoring struct {
 	// nil, and the one in the backup. nil leaves the store as it is.
 	MergeJob func(key string, current, backup []byte) []byte
 	Progress func(step string, done, of uint64)
+	// Revise returns a record without what has been revoked or deleted since the backup, or nil to leave it out.
+	// The function may be nil.
+	Revise func(*storebackup.Header, *storebackup.Record) *storebackup.Record
 	// Lossless is set if no message can be missing from the backup. Clients without a position then get no gap.
 	Lossless bool
 }
@@ -150,7 +153,15 @@ func (r *restore) read(file io.ReadSeeker, each func(*storebackup.Header, *store
 	if _, err := file.Seek(0, io.SeekStart); err != nil {
 		return storebackup.Header{}, storebackup.Counts{}, err
 	}
-	return storebackup.Read(file, each)
+	return storebackup.Read(file, func(h *storebackup.Header, rec *storebackup.Record) error {
+		if r.Revise != nil {
+			rec = r.Revise(h, rec)
+		}
+		if rec == nil {
+			return nil
+		}
+		return each(h, rec)
+	})
 }
 
 // apply is one attempt. The old messages go only after their copies are stored, and a copy has the ID

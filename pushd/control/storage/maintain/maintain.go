@@ -20,6 +20,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/broker/jobs"
 	"github.com/pushfleet/pushfleet/pushd/control/storage/shards"
 	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 	"github.com/pushfleet/pushfleet/pushd/store/maintenance"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
@@ -36,6 +37,8 @@ type Config struct {
 	Ask func(ctx context.Context, node, question string) []byte
 	// Removed reports whether a node is locked out of the fleet.
 	Removed func(node string) bool
+	// Revocations says what a restore must not bring back.
+	Revocations *revocation.Record
 }
 
 // Service serves one node. Its methods may be called from any goroutine.
@@ -138,7 +141,8 @@ func (s *Service) restore(ctx context.Context, b *inbox.Inbox, backup io.ReadSee
 		return nil, err
 	}
 	defer scratch.Close()
-	result, err := b.Maintenance.Restore(context.WithoutCancel(ctx), maintenance.Restoring{Backup: backup, Scratch: scratch, Lossless: lossless, MergeJob: jobs.Merge, Progress: throttled(progress)})
+	result, err := b.Maintenance.Restore(context.WithoutCancel(ctx), maintenance.Restoring{Backup: backup, Scratch: scratch, Lossless: lossless,
+		MergeJob: jobs.Merge, Revise: s.withoutRevoked, Progress: throttled(progress)})
 	if _, ok := errors.AsType[maintenance.BackupError](err); ok {
 		return nil, badBackup(err)
 	}
