@@ -27,11 +27,12 @@ pushd:
 # Further nodes without a volume or a replica of the store. They share the other values of pushd.
 gateways:
   enabled: false
-  replicas: null # null: 1 at first; upgrades then keep the count set with kubectl scale
+  replicas: null # null: 1 at first; upgrades then keep the count set with kubectl scale or by the autoscaler
+  minReadySeconds: 20 # between the stops of two gateways in a rollout; a stop takes 5 s plus 1.8 times drain.window
   cpu: null # null: as for pushd, here and in the next three values
   memoryMiB: null
-  nodeSelector: null
-  tolerations: null
+  nodeSelector: null # {} for none
+  tolerations: null # [] for none
   autoscaling: # needs the cluster's metrics server
     enabled: false
     minReplicas: 1

@@ -33,7 +33,6 @@ func TestBadValues(t *testing.T) {
 	}
 	f("image.repository=r,store.replicas=null", "replicas")
 	f("image.repository=r,clients.service.externalTrafficPolicy=Local", "set clients.service.type")
-	f("image.repository=r,gateways.enabled=true,gateways.replicas=2,gateways.autoscaling.enabled=true", "gateways.replicas=null")
 	f("image.repository=r,gateways.enabled=true,gateways.autoscaling.enabled=true,gateways.autoscaling.minReplicas=11", "raise maxReplicas")
 	f("image.tag=a", "set image.repository")
 	f("image.repository=r,keeper.replicas=2", "replicas")
@@ -90,6 +89,30 @@ func TestGateways(t *testing.T) {
 	if with[autoscaler].Kind != "" || render(t, everything)[autoscaler].Kind == "" {
 		t.Error("gateways.autoscaling.enabled has no effect")
 	}
+}
+
+func TestGatewaysStopInTurnAndCanBeEvicted(t *testing.T) {
+	gateways := render(t, "--set=gateways.enabled=true")["Deployment/p-gateway"].Spec
+	const stopSeconds = 5 + 9 // the preStop hook, and the node's deadline
+	if gateways.MinReadySeconds <= stopSeconds {
+		t.Errorf("a rollout stops a gateway every %d s", gateways.MinReadySeconds)
+	}
+	annotations := gateways.Template.Metadata.Annotations
+	if annotations["cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"] != "run,state" || annotations["kubectl.kubernetes.io/default-container"] != "pushd" {
+		t.Errorf("the pods have the annotations %v", annotations)
+	}
+}
+
+func TestEmptyPlacementOfGatewaysReplacesThatOfTheNodes(t *testing.T) {
+	f := func(gateways string, want int) {
+		t.Helper()
+		spec := render(t, `--set-json=pushd.nodeSelector={"pool":"store"},pushd.tolerations=[{"key":"store"}],gateways.enabled=true`+gateways)["Deployment/p-gateway"].Spec.Template.Spec
+		if len(spec.NodeSelector) != want || len(spec.Tolerations) != want {
+			t.Errorf("%q: selector %v, tolerations %v", gateways, spec.NodeSelector, spec.Tolerations)
+		}
+	}
+	f("", 1)
+	f(",gateways.nodeSelector={},gateways.tolerations=[]", 0)
 }
 
 func selects(selector, of labels) bool {
@@ -204,21 +227,25 @@ func TestMonitoring(t *testing.T) {
 	}
 }
 
-// installedCluster returns the address of an API server whose only object is the StatefulSet of the nodes.
+// installedCluster returns the address of an API server whose only objects are the StatefulSet of the nodes, and eight gateways.
 func installedCluster(t *testing.T, storage string) string {
 	responses := map[string]string{
 		"/version": `{"major":"1","minor":"30","gitVersion":"v1.30.0"}`,
 		"/api":     `{"versions":["v1"]}`,
+		"/apis/apps/v1/namespaces/ns/deployments/p-gateway": `{"apiVersion":"apps/v1","kind":"Deployment","spec":{"replicas":8}}`,
 		"/apis/apps/v1/namespaces/ns/statefulsets/p-pushd": `{"apiVersion":"apps/v1","kind":"StatefulSet",
 			"spec":{"volumeClaimTemplates":[{"spec":{"resources":{"requests":{"storage":"` + storage + `"}}}}]}}`,
 	}
 	var groups []string
-	for group, kinds := range map[string]string{"": "Secret ConfigMap Service ServiceAccount", "apps": "StatefulSet", "batch": "Job CronJob",
+	for group, kinds := range map[string]string{"": "Secret ConfigMap Service ServiceAccount", "apps": "StatefulSet Deployment", "autoscaling": "HorizontalPodAutoscaler", "batch": "Job CronJob",
 		"rbac.authorization.k8s.io": "Role RoleBinding", "policy": "PodDisruptionBudget", "networking.k8s.io": "NetworkPolicy"} {
-		path := "/api/v1"
+		path, version := "/api/v1", "v1"
+		if group == "autoscaling" {
+			version = "v2"
+		}
 		if group != "" {
-			path = "/apis/" + group + "/v1"
-			groups = append(groups, fmt.Sprintf(`{"name":"%s","versions":[{"groupVersion":"%[1]s/v1","version":"v1"}]}`, group))
+			path = "/apis/" + group + "/" + version
+			groups = append(groups, fmt.Sprintf(`{"name":"%s","versions":[{"groupVersion":"%[1]s/%[2]s","version":"%[2]s"}]}`, group, version))
 		}
 		var resources []string
 		for kind := range strings.FieldsSeq(kinds) {
@@ -252,4 +279,20 @@ func TestOnlyNewInstallationsGetTheLargerVolume(t *testing.T) {
 	f("50Gi", "--set=pushd.storage=50Gi")
 	f("10Gi", "--set=secrets.create=false")
 	f("7Gi", "--dry-run=server", "--is-upgrade", "--disable-openapi-validation", "--kube-apiserver="+installedCluster(t, "7Gi"))
+}
+
+func TestUpgradeKeepsTheNumberOfGateways(t *testing.T) {
+	cluster := []string{"--dry-run=server", "--is-upgrade", "--disable-openapi-validation", "--kube-apiserver=" + installedCluster(t, "7Gi")}
+	f := func(values string, want int, args ...string) {
+		t.Helper()
+		text, err := helm(t, append([]string{"template", "p", "--namespace=ns", "--set=image.repository=r,gateways.enabled=true," + values, "--show-only=templates/gateways.yaml"}, args...)...)
+		if err != nil || !strings.Contains(text, fmt.Sprintf("\n  replicas: %d\n", want)) {
+			t.Errorf("%s: want %d gateways, got %v\n%.800s", values, want, err, text)
+		}
+	}
+	f("gateways.replicas=null", 8, cluster...)
+	f("gateways.replicas=0", 0, cluster...)
+	f("gateways.replicas=null,gateways.autoscaling.enabled=true", 8, cluster...)
+	f("gateways.replicas=3,gateways.autoscaling.enabled=true", 8, cluster...)
+	f("gateways.replicas=3,gateways.autoscaling.enabled=true", 3)
 }

@@ -59,10 +59,11 @@ type object struct {
 	}
 	Data map[string]string
 	Spec struct {
-		Replicas    int
-		ServiceName string
-		Template    struct {
-			Metadata struct{ Labels labels }
+		Replicas        int
+		MinReadySeconds int
+		ServiceName     string
+		Template        struct {
+			Metadata struct{ Labels, Annotations labels }
 			Spec     pod
 		}
 		Suspend     bool
@@ -85,6 +86,8 @@ type object struct {
 }
 
 type pod struct {
+	NodeSelector              labels
+	Tolerations               []struct{ Key string }
 	Containers                []container
 	TopologySpreadConstraints []struct{ TopologyKey string }
 	Volumes                   []struct {

@@ -3,24 +3,31 @@
 {{- $own := .Values.gateways }}
 {{- $values := deepCopy .Values.pushd }}
 {{- range $key := list "cpu" "memoryMiB" "nodeSelector" "tolerations" }}
-{{- with get $own $key }}{{ $_ := set $values $key . }}{{ end }}
+{{- if not (kindIs "invalid" (index $own $key)) }}{{ $_ := index $own $key | set $values $key }}{{ end }}
 {{- end }}
 {{- $scaling := merge dict ($own.autoscaling | default dict) (dict "minReplicas" 1 "maxReplicas" 10 "cpuPercent" 60 "memoryPercent" 70) }}
 {{- $name := print .Release.Name "-gateway" }}
 {{- $selector := include "pushfleet.selector" $part | fromYaml | merge (dict "pushfleet/role" "gateway") }}
+{{- /* Kubernetes sets a Deployment to one replica when its field "replicas" is removed, so an upgrade repeats the live count. */}}
+{{- $replicas := $own.replicas }}
+{{- $live := lookup "apps/v1" "Deployment" .Release.Namespace $name }}
+{{- if and $live (or $scaling.enabled (kindIs "invalid" $replicas)) }}{{ $replicas = $live.spec.replicas }}{{ end }}
+{{- /* Without this annotation, an emptyDir keeps the Cluster Autoscaler from removing the pod's machine. */}}
+{{- $evictable := dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "run,state" }}
 # The pods also have the labels of the other nodes, so the same Services and NetworkPolicies cover them.
 apiVersion: apps/v1
 kind: Deployment
 metadata: {{- include "pushfleet.metadata" (list . "gateway") | nindent 2 }}
 spec:
-  {{- if not (kindIs "invalid" $own.replicas) }}
-  {{- if $scaling.enabled }}{{ fail "the autoscaler chooses the number of gateways: set gateways.replicas=null" }}{{ end }}
-  replicas: {{ $own.replicas }}
+  {{- if not (kindIs "invalid" $replicas) }}
+  replicas: {{ int $replicas }}
   {{- end }}
+  # A rollout does not count the pods that are still stopping, so this time has to cover a stop.
+  minReadySeconds: {{ $own.minReadySeconds | default 20 }}
   strategy: {rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}
   selector: {matchLabels: {{ toJson $selector }}}
   template:
-    metadata: {{- include "pushfleet.podMetadata" $part | fromYaml | merge (dict "labels" (deepCopy $selector)) | toYaml | nindent 6 }}
+    metadata: {{- include "pushfleet.podMetadata" $part | fromYaml | merge (dict "labels" (deepCopy $selector) "annotations" $evictable) | toYaml | nindent 6 }}
     spec:
       {{- include "pushfleet.podBasics" (list (dict "Values" (dict "image" .Values.image "pushd" $values)) "pushd") | nindent 6 }}
       automountServiceAccountToken: false
