@@ -43,13 +43,14 @@ func (c *Client) fetchCredentials(ctx context.Context) error {
 // renew gets a new token.
 func (c *Client) renew(ctx context.Context) error {
 	token, err := c.options.Token(ctx)
+	token = strings.TrimSpace(token) // a newline is not allowed in a header
 	if err == nil && token == "" {
 		return errNoToken
 	}
 	if err != nil {
 		return err
 	}
-	if strings.HasPrefix(strings.TrimSpace(token), "<") {
+	if strings.HasPrefix(token, "<") {
 		return errors.New("the token function returned HTML: check the response of your token endpoint")
 	}
 	subject := subjectOf(token)

@@ -18,7 +18,7 @@ func tokens(asked *atomic.Int64, others map[int]error) func(context.Context) (st
 		if err, ok := others[n]; ok {
 			return "", err
 		}
-		return fmt.Sprint("t", n), nil
+		return fmt.Sprint("t", n, "\n"), nil // as from a file, or Fprintln
 	}
 }
 

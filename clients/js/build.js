@@ -19,12 +19,16 @@ const internal = [
   "before", "pending", "hasPos", "seen", "failed", "urgent", "newest", "passed", "hold",
 ];
 
+// Names of two frequent letters compress better than those of one rare character.
+const letters = "tesinrhoacdlpumfgbvywkxqjz";
+const shortNames = { get: n => letters[n % letters.length] + (n < letters.length ? "" : shortNames.get(Math.floor(n / letters.length) - 1)) };
+
 // A second minifier keeps the core within its 7 KiB.
 const core = await minify(readFileSync("dist/index.js", "utf8"), {
   module: true,
   ecma: 2022,
-  compress: { passes: 2, if_return: false, sequences: false, lhs_constants: false, hoist_funs: true, pure_getters: true, unsafe: true, unsafe_arrows: true },
-  mangle: { properties: { builtins: true, regex: new RegExp(`^(${internal.join("|")})$`) } },
+  compress: { passes: 2, conditionals: false, if_return: false, sequences: false, lhs_constants: false, hoist_funs: true, pure_getters: true, unsafe: true, unsafe_arrows: true },
+  mangle: { nth_identifier: shortNames, properties: { nth_identifier: shortNames, builtins: true, regex: new RegExp(`^(${internal.join("|")})$`) } },
   sourceMap: { content: readFileSync("dist/index.js.map", "utf8"), includeSources: true, url: "index.js.map" },
 });
 writeFileSync("dist/index.js", core.code);

@@ -95,7 +95,7 @@ export interface Options {
    * token that was not joined or a token that could not be renewed. The default is `console.error`.
    */
   onError?(error: PushError): void;
-  /** Called at once when the state changes; not for `close()`. */
+  /** Called at once when the state changes; not for `close()`. Without it, a final refusal goes to `onError`, with the code `closed`. */
   onState?(state: State, why?: Why): void;
   /**
    * Gives each subscription, and the connection's own handlers, a queue of their own. A slow or hanging handler then

@@ -1,5 +1,5 @@
 // For back ends: client tokens, webhooks and the server API. It needs only Web Crypto and fetch.
-import { failure, refusal } from "./errors.js";
+import { describe, failure, refusal } from "./errors.js";
 import type { Message, Options, Result } from "./publish.js";
 
 const toleranceSeconds = 300; // for replayed webhooks and for clocks that differ
@@ -163,7 +163,7 @@ export interface Step { at: string; event: string; id?: string; user?: string; g
 export interface History extends Coverage { nodes: { node: string; off?: boolean; since?: string; drops_since?: string; more?: boolean; events: Step[] }[] }
 export interface Job { id: string; state: "running" | "paused" | "done" | "cancelled" | "failed"; rate: number; users: number; sent: number; result: Result; created: string; error?: string }
 
-/** Each call is one request, without retries. A refusal rejects with the node's `code`. */
+/** Each call is at most one request to each address. A refusal rejects with the node's `code`. */
 export interface ServerApi {
   /** Sends a message to everybody, or to its `group`. */
   readonly broadcast: (message: Omit<Message, "user" | "users">) => Promise<Result>;
@@ -216,21 +216,50 @@ export interface RevokingServerApi extends FullServerApi {
   readonly liftRemoval: (group: string, user: string) => Promise<Moved>;
 }
 
-const timeoutMs = 30_000; // of one call
+const timeoutMs = 30_000; // of one request
 
-/** Returns the server API at an address such as `http://127.0.0.1:7401`. */
-export function serverApi(node: string, options: Options = {}): RevokingServerApi {
+/** Reports whether a request has failed before a node could have seen it. Node, Bun and Deno name the cause differently. */
+function neverSent(error: unknown): boolean {
+  const { code, cause } = Object(error) as { code?: unknown; cause?: { code?: unknown } };
+  return /ECONNREFUSED|ENOTFOUND|EAI_AGAIN|E(HOST|NET)UNREACH|CONNECT_TIMEOUT|ConnectionRefused|tcp connect error|dns error/.test([code, cause?.code, describe(error)].join());
+}
+
+/**
+ * @param nodes addresses of the server API, such as `http://127.0.0.1:7401`. After a failure, the next address is used.
+ * The failed call is repeated there if it only reads, or if it has not reached a node.
+ */
+export function serverApi(nodes: string | string[], options: Options = {}): RevokingServerApi {
+  const addresses = [nodes].flat().map(node => node.replace(/\/+$/, ""));
+  let current = 0;
+
+  async function send(target: string, init: RequestInit): Promise<Response> {
+    if (!addresses.length) throw failure("unreachable", "the server API needs at least one address");
+    for (let at = current, left = addresses.length - 1; ; left--) {
+      const next = (at + 1) % addresses.length;
+      try {
+        const response = await (options.fetch ?? fetch)(`${addresses[at]}${target}`, { ...init, signal: AbortSignal.timeout(timeoutMs) });
+        if (response.status < 502) return response;
+        current = next;
+        if (!left || init.method !== "GET") return response;
+        await response.body?.cancel();
+      } catch (error) {
+        current = next;
+        if (!left || init.method !== "GET" && !neverSent(error)) throw error;
+      }
+      at = next;
+    }
+  }
+
   async function call<T>(method: string, path: string[], query: Record<string, string | number | undefined> = {}, body?: object): Promise<T> {
     // fetch resolves dot segments, even percent-encoded ones, so these names would reach another route.
     if (path.some(name => !name || /^\.\.?$/.test(name))) throw failure("bad_name", 'a name in a path must not be empty, "." or ".."');
     const search = Object.entries(query).flatMap(([name, value]) => value === undefined ? [] : `${name}=${encodeURIComponent(value)}`).join("&");
     const token = typeof options.token === "function" ? await options.token() : options.token;
-    const response = await (options.fetch ?? fetch)(`${node.replace(/\/+$/, "")}/v1/${path.map(encodeURIComponent).join("/")}${search && "?"}${search}`, {
+    const response = await send(`/v1/${path.map(encodeURIComponent).join("/")}${search && "?"}${search}`, {
       method,
       headers: { "content-type": "application/json", ...token && { authorization: "Bearer " + token } },
       // An undefined target is sent as null, which the node refuses. Without the field it would send to everybody.
       body: body && JSON.stringify({ ...body, ...Object.fromEntries(Object.entries(body).filter(([name, value]) => value === undefined && /^(users?|groups?|app)$/.test(name)).map(([name]) => [name, null])) }),
-      signal: AbortSignal.timeout(timeoutMs),
     });
     if (response.ok) return await response.json() as T;
     const refused = await refusal(response);

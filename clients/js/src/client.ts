@@ -1,7 +1,7 @@
 import { backoffMs } from "./backoff.js";
 import { failure, rethrow } from "./errors.js";
 import { Groups } from "./groups.js";
-import { Inbox } from "./inbox.js";
+import { newInbox, type Inbox } from "./inbox.js";
 import type { Connection, Options, State, Subscription, SubscriptionOptions, Why } from "./api.js";
 import { openSocket, request, type Ask, type Events, type Extension, type Frame } from "./lines.js";
 import { coversStore } from "./position.js";
@@ -13,7 +13,7 @@ const requestMs = 10_000; // for a request in place of a command
 const offlineMs = 60_000; // between attempts of a machine that says it is offline: it errs
 const drainMs = 900_000; // for which the addresses of a drain are good
 const ackMs = 1000; // for further messages to share an acknowledgement
-const foreverMs = 2 ** 31 - 1; // the longest timer
+const foreverMs = 2e9; // nearly the longest timer
 
 /** A token whose `nbf` is still ahead will work later, while a new token would be just as early. */
 const early = (reason = ""): boolean => /\bnbf\b/.test(reason);
@@ -21,7 +21,7 @@ const early = (reason = ""): boolean => /\bnbf\b/.test(reason);
 /** Returns the `sub` claim of a JWT without verifying it. */
 function subjectOf(token: string): unknown {
   try {
-    return (JSON.parse(atob((token.split(".")[1] ?? "").replace(/-/g, "+").replace(/_/g, "/"))) as { sub?: unknown }).sub;
+    return (JSON.parse(atob((token.split(".") as [string, string])[1].replace(/-/g, "+").replace(/_/g, "/"))) as { sub?: unknown }).sub;
   } catch {
     return undefined; // the node reports a malformed token
   }
@@ -82,6 +82,7 @@ export class Client implements Connection {
   #byRequest = false; // the present attempt
   #shut = 0; // the last attempts were so many WebSockets that did not reach a node
   #blocked = false; // a request got through since one did
+  #socketMs = 10_000; // until a WebSocket is tried in place of a working request; doubles with each try
   #buffered = false; // streams do not arrive before their end
   #polled = false; // the last open connection used polls
   #bySocket = false; // or a WebSocket
@@ -95,7 +96,7 @@ export class Client implements Connection {
     this.#options = options;
     this.#socket = options.WebSocket ?? page.WebSocket;
     this.#acked = this.#pos = options.pos ?? "";
-    this.#inbox = new Inbox(this.#pos, !!options.concurrent, this.#ackSoon);
+    this.#inbox = newInbox(this.#pos, options.concurrent, this.#ackSoon);
     this.#groups = new Groups(this.#inbox, options, {
       ask: options.extend?.(this.#ask, this.#reconnect) ?? this.#ask,
       refresh: this.#refresh,
@@ -106,8 +107,10 @@ export class Client implements Connection {
     this.#after(Timer.attempt, 0, this.#attempt); // the caller has no connection yet
   }
 
+  // A reactive proxy, as in Vue, calls a getter with itself as `this`, and has no private fields. An arrow function keeps its own.
+  readonly passed = (): string => this.#inbox.pos;
   get pos(): string {
-    return this.#inbox.pos;
+    return this.passed();
   }
 
   readonly bind = (group: string): Promise<void> => this.#groups.bind(group);
@@ -163,8 +166,7 @@ export class Client implements Connection {
   #report({ code, message, reason }: Frame): void {
     const error = Object.assign(failure(String(code), String(message)), reason && { reason });
     try {
-      if (this.#options.onError) this.#options.onError(error);
-      else console.error(error);
+      (this.#options.onError ?? console.error)(error);
     } catch (thrown) {
       rethrow(thrown);
     }
@@ -172,7 +174,7 @@ export class Client implements Connection {
 
   #after(timer: Timer, ms: number, then: () => unknown): void {
     this.#stop(timer);
-    this.#timers.set(timer, setTimeout(then, ms));
+    this.#timers.set(timer, setTimeout(then, Math.min(ms, foreverMs)));
   }
 
   #stop(timer: Timer): void {
@@ -181,8 +183,8 @@ export class Client implements Connection {
   }
 
   #hangUp(): void {
-    this.#line.abort("over"); // an exception would cost a stack trace
-    for (const timer of this.#timers.keys()) this.#stop(timer);
+    this.#line.abort("closed"); // an exception would cost a stack trace
+    for (const [timer] of this.#timers) this.#stop(timer);
     this.#send = undefined;
     for (const answer of this.#answers.values()) answer(unsent("no_connection"));
     this.#early = false;
@@ -232,14 +234,14 @@ export class Client implements Connection {
 
   /** Gets a new token or cookie; false if there is none or it comes too late. */
   async #renew(signal: AbortSignal): Promise<boolean> {
-    const token = await this.#options.token?.(signal) ?? "";
+    const token = (await this.#options.token?.(signal))?.trim() ?? ""; // a newline is not allowed in a WebSocket's subprotocol
     const loggedIn = this.#options.token ? token : await this.#options.refreshCookie?.(signal) !== false;
     if (signal.aborted) return false;
     if (!loggedIn) {
       this.#end({ reason: this.#options.token ? "no token" : "no cookie" });
       return false;
     }
-    if (/^\s*</.test(token)) throw new Error("the token function returned HTML: check your token endpoint");
+    if (token.startsWith("<")) throw new Error("the token function returned HTML: check the token endpoint");
     const subject = subjectOf(token);
     this.#subject ??= subject;
     if (subject && subject !== this.#subject) {
@@ -339,10 +341,7 @@ export class Client implements Connection {
 
   #hello({ ping_ms, ttl_ms, pos, subscribed, refused }: Frame): void {
     if (this.#byRequest && this.#socket && !this.#blocked) {
-      this.#blocked = true; // unless the next WebSocket opens
-      this.#shut = 0;
-      this.#tries = 0; // the node is reachable, so the failures were those of other transports
-      void this.#attempt();
+      this.#trySocket();
       return;
     }
     this.#pingMs = ping_ms ?? 25_000;
@@ -352,8 +351,10 @@ export class Client implements Connection {
       return;
     }
     this.#opened = Date.now();
-    this.#stop(Timer.attempt);
     this.#blocked &&= this.#byRequest;
+    // An overloaded node fails WebSockets just as a firewall does, so the fallback is not for good.
+    if (this.#blocked) this.#after(Timer.attempt, this.#socketMs * (1 + Math.random()), this.#trySocket);
+    else this.#stop(Timer.attempt);
     this.#polled = this.#byRequest && this.#buffered;
     this.#bySocket = !this.#byRequest;
     this.#listen();
@@ -361,6 +362,15 @@ export class Client implements Connection {
     this.#groups.connected(subscribed, refused);
     if (this.#opened) this.#set("open"); // unless a handler has ended the connection
   }
+
+  /** Replaces a request that got through with a WebSocket. If that fails, a request follows at once. */
+  readonly #trySocket = (): void => {
+    this.#socketMs *= 2;
+    this.#blocked = true; // unless the WebSocket opens
+    this.#shut = 0;
+    this.#tries = 0; // the node is reachable, so the failures were those of other transports
+    void this.#attempt();
+  };
 
   /** Sees to it that something is heard; a timer that is late has slept. */
   #listen(): void {
@@ -435,7 +445,7 @@ export class Client implements Connection {
       this.#after(Timer.token, 5000, attempt); // unless this login succeeds
       void this.#login();
     };
-    this.#after(Timer.token, Math.min(ttl - margin, foreverMs), attempt);
+    this.#after(Timer.token, ttl - margin, attempt);
   }
 
   /** Logs in with a new token, which may have more rights. Callers at the same time share the token. */
@@ -524,6 +534,7 @@ export class Client implements Connection {
       this.#blocked = true; // unless the next WebSocket opens
     } else if (code >= 4000 && code < 4100) {
       this.#end({ code, reason });
+      if (!this.#options.onState) this.#report({ code: "closed", message: reason });
       return;
     }
     if (code >= 4100 && code < 4200) this.#tries = Math.max(this.#tries, 3);

@@ -52,97 +52,98 @@ interface Job {
 export type Audience = () => Listener[];
 
 /** Hands frames out in order. A promise holds up the later frames of its listener, or of all listeners. */
-export class Inbox {
-  #waiting: [Frame, Audience][] = [];
-  readonly #due: [Listener, Job][] = []; // retries whose time has come
-  #busy = false;
-  #closed = false;
-  readonly #open = new Set<Turn>(); // the turns that pos must not pass, oldest first
-  #stuck = false; // one of them stays for good, because its handler has failed or was missing
-  #held?: string; // the position before the first frame for the user that had no onMessage
+export interface Inbox {
   /** The position after the last frame that was handled. */
-  declare pos: string;
+  pos: string;
   /** The position of the newest frame. */
-  declare newest: string;
+  newest: string;
   /** The position of the last frame that was handed out, whether it was handled or not; see `hold`. */
-  declare passed: string;
-
-  readonly #concurrent: boolean;
-  readonly #ack: (urgent: boolean) => void;
-
-  /**
-   * @param concurrent lets listeners pass each other
-   * @param ack is called when pos may have moved
-   */
-  constructor(pos: string, concurrent: boolean, ack: (urgent: boolean) => void) {
-    this.#concurrent = concurrent;
-    this.#ack = ack;
-    this.pos = this.newest = this.passed = pos;
-  }
-
+  passed: string;
   /** Keeps a position before the user's messages that have reached no handler. Its part for groups still moves. */
-  hold(pos: string): string {
-    return this.#held === undefined ? pos : holdUser(this.#held, pos);
-  }
-
+  hold(pos: string): string;
   /** @param everybody gets the gap if too many frames wait */
-  add(frame: Frame, audience: Audience, everybody: Audience): void {
-    this.newest = frame.pos ?? this.newest;
-    if (this.#waiting.length < most) this.#waiting.push([frame, audience]);
-    else this.#waiting = [[{ type: "gap", reason: "overflow", pos: this.newest }, everybody]];
-    if (!this.#busy) void this.#work();
-  }
-
+  add(frame: Frame, audience: Audience, everybody: Audience): void;
   /** Calls no more handlers. */
-  clear(): void {
-    this.#closed = true;
-  }
+  clear(): void;
+}
 
-  async #work(): Promise<void> {
-    this.#busy = true;
-    while (!this.#closed) {
-      for (let retry; (retry = this.#due.shift());) await this.#hand(...retry);
-      const next = this.#waiting.shift();
+/**
+ * This is a closure and not a class, because its variables minify better than private fields.
+ *
+ * @param concurrent lets listeners pass each other
+ * @param ack is called when pos may have moved
+ */
+export function newInbox(start: string, concurrent: boolean | undefined, ack: (urgent: boolean) => void): Inbox {
+  let waiting: [Frame, Audience][] = [];
+  const due: [Listener, Job][] = []; // retries whose time has come
+  let busy = false;
+  let closed = false;
+  const open = new Set<Turn>(); // the turns that pos must not pass, oldest first
+  let stuck = false; // one of them stays for good, because its handler has failed or was missing
+  let held: string | undefined; // the position before the first frame for the user that had no onMessage
+
+  const hold = (pos: string): string => held === undefined ? pos : holdUser(held, pos);
+  const inbox: Inbox = {
+    pos: start,
+    newest: start,
+    passed: start,
+    hold,
+    add(frame, audience, everybody) {
+      inbox.newest = frame.pos ?? inbox.newest;
+      if (waiting.length < most) waiting.push([frame, audience]);
+      else waiting = [[{ type: "gap", reason: "overflow", pos: inbox.newest }, everybody]];
+      if (!busy) void work();
+    },
+    clear() {
+      closed = true;
+    },
+  };
+
+  async function work(): Promise<void> {
+    busy = true;
+    while (!closed) {
+      for (let retry; (retry = due.shift());) await hand(...retry);
+      const next = waiting.shift();
       if (!next) break;
       const [frame, audience] = next;
-      const listeners = audience(), turn = this.#begin(frame, listeners[0]?.handlers);
+      const listeners = audience(), turn = begin(frame, listeners[0]?.handlers);
       for (const listener of listeners) {
         turn.pending++;
-        const running = this.#hand(listener, { frame, turn, failures: 0 });
+        const running = hand(listener, { frame, turn, failures: 0 });
         if (running) await running; // what comes at once is handled at once
       }
-      this.passed = this.hold(frame.pos ?? this.passed);
-      this.#finish(turn);
+      inbox.passed = hold(frame.pos ?? inbox.passed);
+      finish(turn);
     }
-    this.#busy = false;
+    busy = false;
   }
 
   /** @param own the connection's handlers */
-  #begin(frame: Frame, own?: SubscriptionOptions): Turn {
-    const forUser = frame.type ? concernsInbox(frame) && coversStore(this.newest) : !!frame.pos && !frame.group;
+  function begin(frame: Frame, own?: SubscriptionOptions): Turn {
+    const forUser = frame.type ? concernsInbox(frame) && coversStore(inbox.newest) : !!frame.pos && !frame.group;
     const skipped = forUser && !own?.onMessage; // it waits for a page that shows the user's messages
-    if (skipped) this.#held ??= this.passed;
+    if (skipped) held ??= inbox.passed;
     // An overflow drops the user's messages too, so only the connection's handlers can make up for it.
     const seen = frame.reason === "overflow" ? !!own?.onGap && !!own.onMessage : !!frame.type || skipped;
-    const turn: Turn = { before: this.passed, pending: 1, hasPos: !!frame.pos, seen, failed: false, urgent: !!frame.ack_timeout };
-    if (!this.#stuck) this.#open.add(turn);
+    const turn: Turn = { before: inbox.passed, pending: 1, hasPos: !!frame.pos, seen, failed: false, urgent: !!frame.ack_timeout };
+    if (!stuck) open.add(turn);
     return turn;
   }
 
   /** Gives a listener a job. Returns a promise if the other listeners must wait for the job. */
-  #hand(listener: Listener, job: Job): Promise<void> | undefined {
-    if (listener.jobs.length > most) this.#overflow(listener);
+  function hand(listener: Listener, job: Job): Promise<void> | undefined {
+    if (listener.jobs.length > most) overflow(listener);
     listener.jobs.push(job);
     if (listener.jobs.length > 1) return undefined;
-    const drained = this.#drain(listener);
-    return listener.jobs.length && !this.#concurrent ? drained : undefined;
+    const drained = drain(listener);
+    return listener.jobs.length && !concurrent ? drained : undefined;
   }
 
-  async #drain(listener: Listener): Promise<void> {
+  async function drain(listener: Listener): Promise<void> {
     for (let job; (job = listener.jobs[0]);) {
       const { frame, turn } = job;
       const needless = frame.onlyStored && await listener.hasMissed?.() === false;
-      if (this.#closed) return;
+      if (closed) return;
       const { handlers } = listener;
       try {
         const receives = !frame.type && !!handlers?.onMessage;
@@ -157,7 +158,7 @@ export class Inbox {
         }
       } catch (error) {
         if (frame.type === "gap") {
-          this.#retryLater(listener, job);
+          retryLater(listener, job);
         } else {
           turn.failed = true;
           if (frame.gpos ?? turn.hasPos) fallBehind(listener, turn);
@@ -166,26 +167,26 @@ export class Inbox {
       }
       listener.jobs.shift();
       if (isCurrent(listener)) listener.gpos = frame.gpos ?? listener.gpos;
-      this.#finish(turn);
+      finish(turn);
     }
   }
 
   /** Schedules another call for a gap, unless the retry of an equal gap covers it. */
-  #retryLater(listener: Listener, job: Job): void {
+  function retryLater(listener: Listener, job: Job): void {
     if ([...listener.retries].some(other => other !== job && kindOf(other) === kindOf(job))) return;
     if (isCurrent(listener)) listener.stored = job.turn.before;
     listener.retries.add(job);
     job.turn.pending++;
     job.failures++;
     const timer: unknown = setTimeout(() => {
-      this.#due.push([listener, job]);
-      if (!this.#busy) void this.#work();
+      due.push([listener, job]);
+      if (!busy) void work();
     }, Math.random() * backoffMs(job.failures));
     (timer as { unref?(): void }).unref?.(); // a closed connection must not keep Node running
   }
 
   /** Replaces the frames that wait for one listener with a gap, which takes the turn of the first. */
-  #overflow(listener: Listener): void {
+  function overflow(listener: Listener): void {
     const { handlers, jobs } = listener, gap: Frame = { type: "gap", reason: "overflow" };
     let first: Turn | undefined;
     for (const job of jobs.splice(1)) {
@@ -200,19 +201,21 @@ export class Inbox {
         turn.failed ||= !handlers.onGap;
       }
       if (turn === first) jobs.push({ frame: gap, turn, failures: 0 });
-      else this.#finish(turn);
+      else finish(turn);
     }
   }
 
-  #finish(turn: Turn): void {
+  function finish(turn: Turn): void {
     turn.pending--;
     if (turn.pending) return;
-    if (turn.hasPos && (turn.failed || !turn.seen)) this.#stuck = true;
-    else this.#open.delete(turn);
-    const [oldest] = this.#open;
-    this.pos = oldest?.before ?? this.passed;
-    this.#ack(turn.urgent);
+    if (turn.hasPos && (turn.failed || !turn.seen)) stuck = true;
+    else open.delete(turn);
+    const [oldest] = open;
+    inbox.pos = oldest?.before ?? inbox.passed;
+    ack(turn.urgent);
   }
+
+  return inbox;
 }
 
 const kindOf = ({ frame }: Job): string => String([frame.reason, frame.groups]);

@@ -285,6 +285,7 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
       }
       if (state === "closed") rooms.groups.clear();
       options.onState?.(state, why);
+      if (state === "closed" && why?.code && !options.onState) rooms.report(failure("closed", why.reason));
     },
     onFrame: rooms.frame,
     defers: name => !!rooms.groups.get(name)?.deferred,

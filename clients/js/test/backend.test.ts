@@ -94,3 +94,28 @@ test("setFollow returns the nodes that did not respond", async () => {
   assert.deepEqual(await api.setFollow("ann", "news", true), { groups: ["PUT"], unanswered_nodes: ["gw-2"] });
   assert.deepEqual((await api.setFollow("ann", "news", false)).groups, ["DELETE"]);
 });
+
+test("serverApi moves on to the next address, and repeats only what is safe to repeat", async () => {
+  const refused = new TypeError("fetch failed", { cause: { code: "ECONNREFUSED" } }), reset = new TypeError("fetch failed", { cause: { code: "ECONNRESET" } });
+  const f = async (call: "user" | "kick", fault: Error | number, hosts: string, succeeds: boolean): Promise<void> => {
+    let asked = "";
+    const api = serverApi(["http://a/", "http://b"], {
+      fetch(url) {
+        asked += new URL(url as string).host;
+        if (asked.endsWith("b")) return Promise.resolve(Response.json({}));
+        return typeof fault === "number" ? Promise.resolve(new Response("", { status: fault })) : Promise.reject(fault);
+      },
+    });
+    assert.equal(await api[call]("ann").then(() => true, () => false), succeeds);
+    await api.jobs().catch(() => undefined);
+    assert.equal(asked, hosts);
+  };
+  await f("user", reset, "abb", true);
+  await f("user", 503, "abb", true);
+  await f("kick", refused, "abb", true);
+  await f("kick", reset, "ab", false);
+  await f("kick", 502, "ab", false);
+  await f("user", 403, "aa", false);
+  await assert.rejects(serverApi(["http://a", "http://b"], { fetch: () => Promise.reject(refused) }).jobs(), refused);
+  await assert.rejects(serverApi([]).jobs(), { code: "unreachable" });
+});

@@ -1,7 +1,8 @@
 // Where WebSockets do not get through, requests do.
 import assert from "node:assert/strict";
 import { test } from "node:test";
-import { inWorld, settle, World } from "./world.js";
+import { connect as connectWithRooms } from "../src/rooms.js";
+import { inWorld, settle, World, type Socket } from "./world.js";
 
 /** A request that the client has made, and how it is answered. */
 class Request {
@@ -75,6 +76,56 @@ test("a request gets through, no WebSocket does: it stays with requests until th
   assert.equal(w.push.state, "open");
   assert.equal(w.socket.query.get("last"), "e-2");
 }));
+
+test("a client that has fallen back tries WebSockets again, ever more rarely", byRequest(async (w, _, next) => {
+  const steady = { ...hello, ping_ms: 1e6 };
+  await (await next()).say(steady);
+  for (const wait of [30_000, 60_000]) {
+    const r = await next();
+    await r.say(steady);
+    assert.equal(await w.next(100_000), wait);
+    assert.ok(r.init.signal?.aborted);
+  }
+  w.socket.hello(steady);
+  assert.equal(w.socket.query.get("last"), "e-1");
+  const up = w.push.up(1);
+  w.socket.say({ type: "ok", ref: w.socket.sent.at(-1)?.["ref"] });
+  await up;
+  await assert.rejects(w.next(500_000), /no new socket/);
+}));
+
+test("white space around a token is ignored", inWorld(async w => {
+  await w.connect({ token: () => " a.b.c\r\n" }).clock.pass(0);
+  assert.deepEqual(w.socket.protocols, ["push.v1", "push.token.a.b.c"]);
+}));
+
+test("a connection works behind a deep reactive proxy", inWorld(async w => {
+  const reactive = <T>(value: T): T => value && typeof value === "object" && !(value instanceof Promise)
+    ? new Proxy(value, { get: (target, key, receiver) => reactive(Reflect.get(target, key, receiver)) })
+    : value;
+  const push = reactive(w.connect().push);
+  await w.clock.pass(0);
+  w.socket.hello({ pos: "e-1" });
+  await settle();
+  assert.deepEqual([push.state, push.pos, reactive(push.subscribe("room", {})).pos], ["open", "e-1", ""]);
+  push.close();
+  assert.equal(push.state, "closed");
+}));
+
+test("a final refusal is an error unless onState receives it", async t => {
+  const f = (name: string, onState: (() => void) | undefined, want: string[]): Promise<void> => t.test(name, inWorld(async w => {
+    const errors: string[] = [], onError = (error: Error & { code: string }): void => { errors.push(`${error.code}: ${error.message}`); };
+    await w.connect({ onState, onError }).clock.pass(0);
+    w.socket.end(4001, "barred");
+    assert.deepEqual(errors.splice(0), want);
+    connectWithRooms("https://push.example/connect", { onState, onError, WebSocket: w.socket.constructor as typeof Socket });
+    await w.next();
+    w.socket.end(4001, "barred");
+    assert.deepEqual(errors, want);
+  }));
+  await f("without", undefined, ["closed: barred"]);
+  await f("with", () => undefined, []);
+});
 
 test("lines and letters split over chunks", byRequest(async (w, _, next) => {
   await (await next()).say(hello);
