@@ -8,8 +8,10 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/knob"
 	"github.com/pushfleet/pushfleet/internal/pulse"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/control/lifecycle"
 	"github.com/pushfleet/pushfleet/pushd/control/loops"
+	"github.com/pushfleet/pushfleet/pushd/gateway/admission"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/rooms"
@@ -154,12 +156,17 @@ func (n *Node) AwaitKeepers(ctx context.Context) error {
 	return nil
 }
 
+// delaysLogins reports whether clients are kept out, in the queue or after a refusal. l may be nil.
+func delaysLogins(l *pushdapi.Logins) bool {
+	return l != nil && (l.Deferred > 0 || l.Partial || l.OldestSeconds >= admission.LongWait.Seconds())
+}
+
 // housekeep gives the parts their tick of one second.
 func (n *Node) housekeep(stop <-chan struct{}) {
 	for {
 		n.shared.Quota.Set(n.publish.CPU.Quota())
 		sample := n.figures.Second(context.Background())
-		n.knobs.router.ReplayTTL.Observe(time.Now(), sample.Logins != nil && sample.Logins.Deferred > 0)
+		n.knobs.router.ReplayTTL.Observe(time.Now(), delaysLogins(sample.Logins))
 		n.journal.Timeline.CheckClock()
 		for _, e := range n.api.Revoked.Take() {
 			n.journal.Note(e)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/timeline"
 	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/pushd/control/drain"
 	"github.com/pushfleet/pushfleet/pushd/control/lifecycle"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tap"
 	"github.com/pushfleet/pushfleet/pushd/observe/conns"
@@ -50,6 +51,7 @@ func (n *Node) shutDown(ctx context.Context) error {
 	if deadline, ok := ctx.Deadline(); ok {
 		window = min(window, time.Until(deadline)*6/10)
 	}
+	deadline := drain.NewDeadline(begin, window)
 	n.log.Info("draining", "connections", open, "window", window.Round(time.Millisecond).String())
 	n.journal.Note(timeline.Event{Kind: timeline.KindNode, Text: "stopping", Detail: units.Plural(open, "connection")})
 	alone := n.fleet == nil || !n.fleet.Takes()
@@ -63,7 +65,7 @@ func (n *Node) shutDown(ctx context.Context) error {
 		early.Go(func() { n.handOn(ctx) }) // in case the process is killed before leaveFleet has finished
 		window = n.drainer.BeforeStop(ctx, begin, window)
 	}
-	n.loops.Drain(ctx, window, conns.UsableCores())
+	n.loops.Drain(ctx, window, deadline.ForClients(), conns.UsableCores())
 	early.Wait()
 	n.leaveFleet(ctx)
 	n.tuner.Close()
@@ -75,11 +77,7 @@ func (n *Node) shutDown(ctx context.Context) error {
 	if n.inbox != nil {
 		n.inbox.FlushAcks(ctx) // while their events can still be sent
 	}
-	n.events.Close(ctx, n.cfg.StateDir)
-	n.pusher.hooks.Close(ctx)
-	n.member.Close()
-	n.keepers.Close(ctx)
-	n.closePorts(ctx)
+	n.closeParts(ctx, deadline)
 	n.endGoroutines()
 	n.life.Enter(lifecycle.Stopped)
 	n.journal.Stopped()
@@ -87,6 +85,19 @@ func (n *Node) shutDown(ctx context.Context) error {
 	n.journal.Timeline.Close()
 	n.log.Info("stopped", "connections", open, "cut_off", left, "took", time.Since(begin).Round(time.Millisecond).String())
 	return n.free()
+}
+
+// closeParts sends the last events while it closes the store and the keeper, so that those wait for no webhook.
+func (n *Node) closeParts(ctx context.Context, deadline drain.Deadline) {
+	brief, cancel := deadline.ForBackEnds(ctx)
+	defer cancel()
+	var webhooks sync.WaitGroup
+	webhooks.Go(func() { n.events.Close(brief, n.cfg.StateDir) })
+	webhooks.Go(func() { n.pusher.hooks.Close(brief) })
+	n.member.Close()
+	n.keepers.Close(ctx)
+	n.closePorts(brief)
+	webhooks.Wait()
 }
 
 // releaseOwned gives the store's leadership and the partitions to the other nodes, so that they are not affected by a

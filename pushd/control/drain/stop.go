@@ -5,12 +5,41 @@ import (
 	"time"
 )
 
+const (
+	// stopTimeMin is the length of a stop at the default window. Container runtimes kill a process after 10 s.
+	stopTimeMin = 9 * time.Second
+	// closingTime is the end of a stop, in which the node hands over its state and sends its last events.
+	closingTime = 500 * time.Millisecond
+)
+
+// Deadline is the time by which a stop should have ended. It limits all waits for clients and back ends, but not the
+// node's own work.
+type Deadline struct{ at time.Time }
+
+// NewDeadline returns the deadline of a stop that began at a time, with the knob drain.window.
+func NewDeadline(began time.Time, window time.Duration) Deadline {
+	return Deadline{began.Add(max(stopTimeMin, window*18/10))}
+}
+
+// ForClients returns the time from which the node waits for no client.
+func (d Deadline) ForClients() time.Time { return d.at.Add(-closingTime) }
+
+// ForBackEnds limits the waits for webhooks and API callers. Call it when the clients have gone. A node with too many
+// connections for the deadline has outlived it by then, so its last events are not given up for it.
+func (d Deadline) ForBackEnds(ctx context.Context) (context.Context, context.CancelFunc) {
+	left := time.Until(d.at)
+	if left < -2*closingTime {
+		return context.WithCancel(ctx)
+	}
+	return context.WithTimeout(ctx, max(left, closingTime/2))
+}
+
 // BeforeStop drains a stopping node that still accepts connections. A load balancer needs several failed health checks
 // to notice the stop, and an EventSource that it sends to a closed port never tries again.
 //
 // BeforeStop returns one and a half windows after began, when the node's health check began to fail. Each client is
 // closed half a window after it was asked to leave. The result is the window for closing the clients that have arrived
-// meanwhile. By default all this takes 8.5 s, because container runtimes kill a process after 10 s.
+// meanwhile.
 func (d *Drainer) BeforeStop(ctx context.Context, began time.Time, window time.Duration) (rest time.Duration) {
 	if deadline, ok := ctx.Deadline(); ok {
 		window = min(window, time.Until(deadline)/3)
@@ -30,7 +59,7 @@ func (d *Drainer) BeforeStop(ctx context.Context, began time.Time, window time.D
 	go d.run(ctx, o) // ends with ctx
 	defer d.Stop()
 	<-ctx.Done()
-	return window / 5
+	return window / 10
 }
 
 // closeCost is the CPU time to cut off one connection on a slow machine. Four fifths of it are in the kernel.

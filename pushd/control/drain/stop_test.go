@@ -50,3 +50,28 @@ func TestAwaitClientsLeavesTimeToStop(t *testing.T) {
 	f(clients/4, 0.5, time.Hour, 10*time.Second)
 	f(clients, 1, time.Hour, 0)
 }
+
+func TestDeadline(t *testing.T) {
+	f := func(window, clientsGone, wantClients, wantBackEnds time.Duration) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			outer, cancel := context.WithTimeout(t.Context(), 30*time.Second)
+			defer cancel()
+			d := NewDeadline(began, window)
+			time.Sleep(clientsGone)
+			ctx, cancel := d.ForBackEnds(outer)
+			defer cancel()
+			<-ctx.Done()
+			if clients, backEnds := d.ForClients().Sub(began), time.Since(began); clients != wantClients || backEnds != wantBackEnds {
+				t.Errorf("window %v, clients gone after %v: waits %v for clients, and %v for back ends", window, clientsGone, clients, backEnds)
+			}
+		})
+	}
+	const ms = time.Millisecond
+	f(5000*ms, 8500*ms, 8500*ms, 9000*ms)
+	f(0, 0, 8500*ms, 9000*ms)
+	f(10_000*ms, 0, 17_500*ms, 18_000*ms)
+	f(5000*ms, 9000*ms, 8500*ms, 9250*ms)
+	f(5000*ms, 15_000*ms, 8500*ms, 30_000*ms)
+}

@@ -155,10 +155,11 @@ func (p *Pool) Backlog() (messages int64) {
 	return messages
 }
 
-// Drain asks all clients to leave, spread over window, and waits for as long as the stop can afford. cores is the
+// Drain asks all clients to leave, spread over window, and waits for as long as the stop can afford. A client that has
+// had its goodbye is cut off at until. cores is the
 // CPU time that the process may use. GOMAXPROCS does not tell that, because the node raises it above the number of loops.
-func (p *Pool) Drain(ctx context.Context, window time.Duration, cores float64) {
-	p.doAll(ctx, func(t *session.Table) { t.Drain(window) })
+func (p *Pool) Drain(ctx context.Context, window time.Duration, until time.Time, cores float64) {
+	p.doAll(ctx, func(t *session.Table) { t.Drain(window, max(time.Until(until), window+window/2)) })
 	drain.AwaitClients(ctx, min(cores, float64(p.Size)), p.Shared.Counts.Open.Load)
 }
 

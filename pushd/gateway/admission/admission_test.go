@@ -2,6 +2,7 @@ package admission
 
 import (
 	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 )
@@ -22,16 +23,36 @@ type outcome struct {
 	served, refused, timedOut int
 	useful                    int           // logins of the second half whose client has waited 100 ms more for its hello
 	lastAt                    time.Duration // of the last login
-	backlog                   Backlog       // after 3 s
+	backlog                   Backlog       // after 10 s
+}
+
+func newLoop() *Loop {
+	return &Loop{Pacer: Pacer{Loops: 1, Pending: func() int { return 0 }}, WaitMax: func() time.Duration { return 8 * time.Second }}
 }
 
 func (s storm) run() (o outcome) {
-	l := Loop{Requests: Queue{Books: s.obey}}
-	q := &l.Requests
+	var t, now int64
 	var since []int64 // by slot
 	returning, expiring := map[int64]int{}, map[int64][]uint32{}
-	for t := int64(0); t < s.length.Milliseconds(); t++ {
-		now := int64(time.Hour) + t*ms
+	l := newLoop()
+	q := &l.Requests
+	q.Blocked = func() bool { return t < s.slowFor.Milliseconds() && t%10 != 0 }
+	q.Serve = func(slot uint32) {
+		l.Spend(time.Millisecond)
+		o.served++
+		o.lastAt = time.Duration(t * ms)
+		if t >= s.length.Milliseconds()/2 && t-since[slot]+100 < s.timeout.Milliseconds() {
+			o.useful++
+		}
+	}
+	q.Refuse = func(uint32) {
+		o.refused++
+		if s.obey {
+			returning[t+l.Defer(now).Milliseconds()]++
+		}
+	}
+	for ; t < s.length.Milliseconds(); t++ {
+		now = int64(time.Hour) + t*ms
 		for range s.arrivals(t) + returning[t] {
 			slot := uint32(len(since))
 			since = append(since, t)
@@ -39,28 +60,15 @@ func (s storm) run() (o outcome) {
 			expiring[t+s.timeout.Milliseconds()] = append(expiring[t+s.timeout.Milliseconds()], slot)
 		}
 		for _, slot := range expiring[t] {
-			if q.Leave(slot, now) {
+			if q.Has(slot) {
 				o.timedOut++
 			}
+			l.Leave(q, slot, now)
 		}
-		if t < s.stall.Milliseconds() {
-			continue
+		if t >= s.stall.Milliseconds() {
+			l.Run(now)
 		}
-		for _, ok := q.PopExcess(now); ok; _, ok = q.PopExcess(now) {
-			o.refused++
-			if delay, _ := q.Defer(now); s.obey {
-				returning[t+delay.Milliseconds()]++
-			}
-		}
-		if q.Len() > 0 && (t >= s.slowFor.Milliseconds() || t%10 == 0) {
-			waited := t - since[q.Pop(now)]
-			o.served++
-			o.lastAt = time.Duration(t * ms)
-			if t >= s.length.Milliseconds()/2 && waited+100 < s.timeout.Milliseconds() {
-				o.useful++
-			}
-		}
-		if t == 3000 {
+		if t == 10_000 {
 			o.backlog = l.Backlog(now)
 		}
 	}
@@ -71,16 +79,17 @@ func burst(clients int) func(int64) int {
 	return func(ms int64) int { return clients / 100 * int(1-min(1, ms/100)) }
 }
 
+// At 1.2 times the load, the first clients give up after 30 s. The second half of the run comes after that.
 func TestOverloadDoesNotCollapse(t *testing.T) {
 	for _, times := range []float64{1.2, 2, 10} {
 		for _, timeout := range []time.Duration{2 * time.Second, 5 * time.Second, 20 * time.Second} {
 			dice := rand.New(rand.NewPCG(1, 2))
-			o := storm{arrivals: func(int64) int { return int(times + dice.Float64()) }, timeout: timeout, length: time.Minute}.run()
-			if o.useful < 29_900 {
+			o := storm{arrivals: func(int64) int { return int(times + dice.Float64()) }, timeout: timeout, length: 70 * time.Second}.run()
+			if o.useful < 34_900 {
 				t.Errorf("%g times the load, and clients that leave after %v: %+v", times, timeout, o)
 			}
-			o = storm{arrivals: func(int64) int { return int(times + dice.Float64()) }, timeout: timeout, length: time.Minute, obey: true}.run()
-			if o.useful < 29_900 {
+			o = storm{arrivals: func(int64) int { return int(times + dice.Float64()) }, timeout: timeout, length: 70 * time.Second, obey: true}.run()
+			if o.useful < 34_900 {
 				t.Errorf("%g times the load, and clients that return, but leave after %v: %+v", times, timeout, o)
 			}
 		}
@@ -95,18 +104,20 @@ func TestBurstsAndStallsRefuseNobody(t *testing.T) {
 			t.Errorf("%+v", o)
 		}
 	}
-	f(storm{arrivals: burst(5000)})
+	f(storm{arrivals: burst(7900)})
+	f(storm{arrivals: burst(3000), slowFor: 5 * time.Second})
+	f(storm{arrivals: func(ms int64) int { return 2 * int(1-min(1, ms/7500)) }})
 	f(storm{arrivals: func(ms int64) int { return int(ms % 2) }, stall: 4 * time.Second})
 }
 
 func TestRefusedClientsReturnWhenThereIsTime(t *testing.T) {
 	const clients = 30_000
 	o := storm{arrivals: burst(clients), obey: true, timeout: 10 * time.Second, length: time.Minute}.run()
-	if o.served != clients || o.timedOut > 0 || o.lastAt > 33*time.Second || o.refused > clients*3/2 {
+	if o.served != clients || o.timedOut > 0 || o.lastAt > 33*time.Second || o.refused > clients {
 		t.Errorf("30 s of work: %+v", o)
 	}
-	if b := o.backlog; b.Waiting+b.Deferred < 25_000 || b.Waiting+b.Deferred > 27_000 || b.Rate < 950 || b.Rate > 1000*(1+refusalWeight) || b.Oldest > burstWaitMax {
-		t.Errorf("after 3 s, the backlog is %+v", b)
+	if b := o.backlog; b.Waiting+b.Deferred < 18_000 || b.Waiting+b.Deferred > 21_000 || b.Rate < 950 || b.Rate > 1050 || b.Oldest > 8*time.Second || b.Partial {
+		t.Errorf("after 10 s, the backlog is %+v", b)
 	}
 }
 
@@ -127,9 +138,9 @@ func TestSlotThatWaitsAgainGoesToTheEnd(t *testing.T) {
 	var q Queue
 	q.Push(1, 0)
 	q.Push(2, 0)
-	q.Leave(1, 0)
+	q.remove(1)
 	q.Push(1, 0)
-	if first, second := q.Pop(0), q.Pop(0); first != 2 || second != 1 || q.Len() != 0 {
+	if first, second := q.pop(false), q.pop(false); first != 2 || second != 1 || q.Len() != 0 {
 		t.Errorf("got %d and %d, and %d are left", first, second, q.Len())
 	}
 }
@@ -146,7 +157,7 @@ func TestPacerShares(t *testing.T) {
 		for slice := time.Duration(0); now < length; {
 			ready, pause := p.Ready(int64(now))
 			if !ready {
-				p.EndTurn()
+				p.endTurn()
 				now, slice = now+pause, 0
 				continue
 			}
@@ -163,7 +174,7 @@ func TestPacerShares(t *testing.T) {
 	}
 	f(0, 0.2, 0, 1, 3)
 	f(0, 0.2, pendingMax, 0.1, 1)
-	f(0, 0.2, pendingAssured, 0, 1)
+	f(0, 0.2, 100*pendingMax, 0.1, 1) // polls are pending too
 	f(0.4, 0.2, 0, 0.08, 0.37)
 	f(0.4, 0.4, 0, 0.04, 1)
 }
@@ -178,7 +189,7 @@ func TestLoopsThatShareACoreShareItsLimits(t *testing.T) {
 			p.Spend(pause)
 			logins += pause
 		}
-		p.EndTurn()
+		p.endTurn()
 		now += pause
 	}
 	if share := float64(logins) / float64(now); share < 0.024 || share > 0.026 {
@@ -196,7 +207,7 @@ func TestLoginsRunInBatchesUnderAQuota(t *testing.T) {
 		if ready, pause := p.Ready(int64(now)); ready {
 			p.Spend(login)
 			now, spent, logins = now+login, spent+login, logins+1
-		} else if p.EndTurn(); pause > 0 {
+		} else if p.endTurn(); pause > 0 {
 			now, pauses = now+pause, pauses+1
 		}
 	}
@@ -205,68 +216,58 @@ func TestLoginsRunInBatchesUnderAQuota(t *testing.T) {
 	}
 }
 
-func TestFloodLastsAsLongAsItsRefusals(t *testing.T) {
-	q := Queue{Books: true}
-	f := func(at time.Duration, want bool) {
+func TestBothKindsShareOneOrder(t *testing.T) {
+	l, blocked := newLoop(), false
+	var served []uint32
+	l.Requests.Serve = func(slot uint32) { served = append(served, slot) }
+	l.Handshakes.Serve = l.Requests.Serve
+	l.Handshakes.Blocked = func() bool { return blocked }
+	f := func(want ...uint32) {
 		t.Helper()
-		if _, flood := q.Defer(int64(at)); flood != want {
-			t.Fatalf("at %v, flood is %v", at, flood)
+		served = nil
+		for slot, q := range []*Queue{&l.Handshakes, &l.Requests, &l.Requests, &l.Handshakes} {
+			q.Push(uint32(slot), int64(slot))
+		}
+		l.Run(4)
+		if !slices.Equal(served, want) {
+			t.Errorf("served %v, want %v", served, want)
 		}
 	}
-	for range (returnSeconds - 2) * int(returnRateMin*overbooking) {
-		f(0, false)
-	}
-	f(0, true)
-	f(4*time.Second, true) // although there are free times again
-	f(8*time.Second, true)
-	f(14*time.Second, false)
+	f(0, 1, 2, 3)
+	l.rate.abandoned = 10
+	f(3, 2, 1, 0)
+	l.rate.abandoned = 0
+	blocked = true
+	f(1, 2)
 }
 
-func TestRefusalsDoNotCrowdOutLogins(t *testing.T) {
-	f := func(refusals, pending, want int) {
-		t.Helper()
-		p := Pacer{Loops: 1, Pending: func() int { return pending }}
-		p.Spend(time.Second) // uses up the iteration and the assured share
-		for range refusals {
-			p.Refused()
+func TestReturnsAreSpaced(t *testing.T) {
+	var r returns
+	const now, clients = 500 * ms, 20_000
+	var last time.Duration
+	for i := range clients {
+		delay := r.reserve(now, 100)
+		if booked := i < 18*150; delay < time.Second || delay > firstDelayMax || booked && delay <= last {
+			t.Fatalf("client %d returns after %v, and the one before after %v", i, delay, last)
 		}
-		logins := 0
-		for ready, _ := p.Ready(0); ready; ready, _ = p.Ready(0) {
-			p.Spend(sliceMax)
-			logins++
-		}
-		if logins != want {
-			t.Errorf("%d refusals and %d pending logins: %d logins, want %d", refusals, pending, logins, want)
-		}
+		last = delay
 	}
-	f(0, 0, 0)
-	f(10, pendingMax, 10)
-	f(1000, 0, owedMax)
-	f(10, pendingAssured, 0)
-}
-
-func TestOneSlowSecondRefusesNobody(t *testing.T) {
-	var q Queue
-	for at := range int64(3000) { // two seconds with 1,000 logins each, and one without any
-		q.rate.observe(at*ms, int(1-at/2000))
-	}
-	if !q.fits(3500, 3000*ms) {
-		t.Errorf("3.5 s of work do not fit, at an estimated %.0f logins/s", q.rate.perSecond)
+	if all, none := r.pending(now), r.pending(now+int64(time.Minute)); all != clients || none != 0 {
+		t.Errorf("%d are pending at first, and %d after a minute", all, none)
 	}
 }
 
 func TestBacklogIsPartialWithoutTimesToReturn(t *testing.T) {
-	var l Loop
-	l.Requests.Books = true
+	l := newLoop()
 	f := func(at time.Duration, want bool) {
 		t.Helper()
-		if got := l.Backlog(int64(at)); got.Partial != want {
+		if got := l.Backlog(int64(at)); got.Partial != want || got.Deferred > 1 {
 			t.Errorf("at %v: %+v", at, got)
 		}
 	}
-	l.Requests.noteRefusal(0)
+	l.Defer(0)
 	f(0, false)
-	l.Handshakes.noteRefusal(0)
+	l.Dismiss(0)
 	f(0, true)
-	f(overloadHold, false)
+	f(rateWindow, false)
 }

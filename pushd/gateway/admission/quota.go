@@ -10,11 +10,10 @@ import (
 // The kernel stops a process that has used up its CPU quota until the next period begins. That would delay the messages
 // of connected clients by up to a period on each node that they pass. So logins leave a part of the quota unused.
 const (
-	quotaPeriod = 100 * time.Millisecond // the default of control groups
-	quotaShare  = 0.9
-	quotaBurst  = 0.5 // of a period's quota
-	// quotaReadEvery limits the system calls that read the CPU time.
-	quotaReadEvery = 500 * time.Microsecond
+	// period is the default of control groups. A loop may also save its assured share, or be in debt, for this time.
+	period     = 100 * time.Millisecond
+	quotaShare = 0.9
+	quotaBurst = 0.5 // of a period's quota
 )
 
 // Quota compares the CPU time of the process with its quota. It is safe for concurrent use.
@@ -49,10 +48,10 @@ func (q *Quota) overdrawn(now int64) time.Duration {
 	}
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if time.Duration(now-q.budget.refilledAt) >= quotaReadEvery {
-		spent, period := q.Spent(), time.Duration(cores*float64(quotaPeriod))
+	if time.Duration(now-q.budget.refilledAt) >= sliceMax/2 { // reading the CPU time is a system call
+		spent, perPeriod := q.Spent(), time.Duration(cores*float64(period))
 		q.budget.balance -= spent - q.spent
-		q.spent, q.pause = spent, q.budget.refill(now, cores*quotaShare, -period, time.Duration(float64(period)*quotaBurst))
+		q.spent, q.pause = spent, q.budget.refill(now, cores*quotaShare, -perPeriod, time.Duration(float64(perPeriod)*quotaBurst))
 	}
 	return q.pause
 }

@@ -8,57 +8,52 @@ import (
 const (
 	// returnSeconds is the longest delay. The protocol promises at most a minute.
 	returnSeconds = 60
-	// overbooking lets a few more clients return than the loop serves, so that it never waits for them.
-	overbooking = 1.1
-	// firstSeconds is the longest delay at the start of a storm, which then grows by a second each second. A loop is
+	// firstDelayMax is the longest delay at the start of a storm, which then grows by a second each second. A loop is
 	// slowest at the start, and a second refusal costs less than a minute in which the loop waits for its clients.
-	firstSeconds = 20
-	// returnRateMin keeps one bad measurement from sending all clients away for the longest delay.
+	firstDelayMax = 20 * time.Second
+	// overbooking lets clients return faster than the loop has served them. The queue absorbs an excess, while an idle
+	// loop prolongs the storm.
+	overbooking = 1.5
+	// returnRateMin keeps a stall from sending all clients away for the longest delay.
 	returnRateMin = 20
 )
 
-// returns counts the refused clients by the second in which they are to return.
+// returns spaces the refused clients, and counts them by the second in which they are to return.
 type returns struct {
-	bySecond [returnSeconds]int32 // a ring
-	total    int64                // of bySecond
-	began    int64                // the second of the storm's first refusal
-	second   int64                // the current one; bySecond has the seconds after it
+	began    int64                    // the time of the storm's first refusal
+	last     int64                    // the latest time that was reserved
+	bySecond [returnSeconds + 1]int32 // a ring
+	total    int64                    // of bySecond
+	second   int64                    // the current one; bySecond has the seconds after it
 }
 
-func (r *returns) at(second int64) *int32 { return &r.bySecond[second%returnSeconds] }
+func (r *returns) at(second int64) *int32 { return &r.bySecond[second%int64(len(r.bySecond))] }
 
-// advance forgets the clients whose second has begun.
-func (r *returns) advance(now int64) {
+// reserve returns the delay until the next free time, or a random one if all times are taken.
+func (r *returns) reserve(now int64, loginsPerSecond float64) time.Duration {
+	if r.pending(now) == 0 {
+		r.began = now
+	}
+	longest := min(firstDelayMax+time.Duration(now-r.began), returnSeconds*time.Second)
+	spacing := time.Duration(float64(time.Second) / (max(loginsPerSecond, returnRateMin) * overbooking))
+	delay := max(time.Duration(r.last-now), time.Second) + spacing
+	if delay < longest {
+		r.last = now + int64(delay)
+	} else {
+		delay = longest/4 + rand.N(longest-longest/4)
+	}
+	*r.at((now + int64(delay)) / int64(time.Second))++
+	r.total++
+	return delay
+}
+
+// pending counts the clients whose second has not begun.
+func (r *returns) pending(now int64) int64 {
 	second := now / int64(time.Second)
-	for r.second = max(r.second, second-returnSeconds); r.second < second; {
+	for r.second = max(r.second, second-int64(len(r.bySecond))); r.second < second; {
 		r.second++
 		r.total -= int64(*r.at(r.second))
 		*r.at(r.second) = 0
 	}
-}
-
-// reserve books the first second in which the loop has time for another login, or a random one if there is none.
-// booked is false if the loop could not serve all these clients within the longest delay.
-func (r *returns) reserve(now int64, loginsPerSecond float64) (delay time.Duration, booked bool) {
-	if r.pending(now) == 0 {
-		r.began = r.second
-	}
-	capacity := max(loginsPerSecond, returnRateMin) * overbooking
-	booked = r.total < int64(capacity)*(returnSeconds-2)
-	horizon := min(firstSeconds+r.second-r.began, returnSeconds)
-	ahead := int64(2) // the queue is full until then
-	for ahead < horizon && *r.at(r.second + ahead) >= int32(capacity) {
-		ahead++
-	}
-	if !booked || ahead == horizon {
-		ahead = horizon/4 + rand.Int64N(horizon-horizon/4)
-	}
-	*r.at(r.second + ahead)++
-	r.total++
-	return time.Duration((r.second+ahead)*int64(time.Second)-now) + rand.N(time.Second), booked
-}
-
-func (r *returns) pending(now int64) int64 {
-	r.advance(now)
 	return r.total
 }

@@ -111,6 +111,9 @@ func (l *Loop) acceptable() bool {
 // allowed refills the accept-rate bucket. It holds what one tick brings: an
 // idle loop does not look more often. What Refuse takes is not held back.
 func (l *Loop) allowed() bool {
+	if !l.refuse && l.HasRoom != nil && !l.HasRoom() {
+		return false
+	}
 	rate := float64(l.Knobs.AcceptRate.Get()) / float64(max(1, l.Loops))
 	if rate == 0 || l.refuse {
 		return true
@@ -151,7 +154,6 @@ func (l *Loop) accept(i int) {
 		l.tickets--
 	}
 	l.open++
-	l.lists[i].flood.accepted++
 	data, ok := l.handler.Open(fd, peerOf(&sa), l.Listeners[i])
 	if ok {
 		if err := l.watch(fd, data); err != nil {

@@ -12,11 +12,10 @@ import (
 )
 
 // Sockets are those that the loop listens with, by address, to be used by a
-// successor in its place. It ends any flood. Call it on the loop.
+// successor in its place. Call it on the loop.
 func (l *Loop) Sockets() map[*Listener]int {
 	all := map[*Listener]int{}
 	for i := range l.lists {
-		l.lists[i].endFlood()
 		all[l.Listeners[i]] = l.lists[i].fd
 	}
 	return all

@@ -90,6 +90,8 @@ type Loop struct {
 	timer   int
 	alarm   alarm
 	sender  sender
+	// HasRoom may be set by the Handler before Run. While it returns false, new connections stay in the listen queue.
+	HasRoom func() bool
 	// AcceptErrors counts accept calls that failed for want of descriptors or memory.
 	AcceptErrors uint64
 	dropped      uint64 // by listeners that are closed
@@ -100,7 +102,6 @@ type Loop struct {
 type listening struct {
 	fd      int
 	pending bool // the last accept did not empty the queue
-	flood   flood
 }
 
 // Event data above all of a Handler's.
@@ -384,7 +385,7 @@ func (l *Loop) dispatch(ev *unix.EpollEvent) {
 	case kindConn:
 		l.handler.Ready(data, ev.Events)
 	case kindListener:
-		if i := int(data & 0xff); i < len(l.lists) && l.lists[i].flood.queue == 0 {
+		if i := int(data & 0xff); i < len(l.lists) {
 			l.lists[i].pending = true
 		}
 	case kindTimer:
@@ -438,7 +439,6 @@ func (l *Loop) tick() {
 	_, _ = l.Budget().Read(l.timer, expiries[:])
 	l.reopen()
 	l.limitUnsent()
-	l.tickFloods()
 	if l.retry {
 		l.retry = false
 		for i := range l.lists {

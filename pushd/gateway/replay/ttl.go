@@ -29,12 +29,12 @@ func (t *TTL) Get() time.Duration {
 	return ttl + min(time.Duration(t.extension.Load()), extensionMax*ttl)
 }
 
-// Observe says whether clients have been told to return later. Call it about once a second, from one goroutine.
-func (t *TTL) Observe(now time.Time, deferred bool) {
+// Observe says whether the node makes clients wait to log in. Call it about once a second, from one goroutine.
+func (t *TTL) Observe(now time.Time, waiting bool) {
 	if now.Sub(t.stormSeen) > extensionHold {
 		t.stormBegan = now
 	}
-	if deferred {
+	if waiting {
 		t.stormSeen = now
 	}
 	t.extension.Store(int64(now.Sub(t.stormBegan)))

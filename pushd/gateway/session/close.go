@@ -94,6 +94,7 @@ func (t *Table) releaseBuffers(slot uint32) {
 type draining struct {
 	cursor uint32
 	window time.Duration
+	until  int64 // ns clock, from which the loop waits for no client
 }
 
 func (d *draining) stepping() bool { return d != nil && d.cursor != 0 }
@@ -102,11 +103,38 @@ func (d *draining) stepping() bool { return d != nil && d.cursor != 0 }
 const drainSlice = 256
 
 // Drain stops listening, tells every client to come back elsewhere, and closes
-// them spread over window. Call it on the loop.
-func (t *Table) Drain(window time.Duration) {
+// them spread over window. After limit, it no longer waits for clients that have had their goodbye. Call it on the loop.
+func (t *Table) Drain(window, limit time.Duration) {
 	t.loop.Refuse()
+	t.handshakes.Stop()
 	t.relay.Drain()
-	t.drain = &draining{cursor: 1, window: window}
+	t.drain = &draining{cursor: 1, window: window, until: t.loop.Now() + int64(limit)}
+}
+
+// cutOffLate ends the closing connections of a drain whose time is up, such as those of sleeping phones. It runs before
+// the deadlines of a tick, so each goodbye has been written.
+func (t *Table) cutOffLate() {
+	if t.drain == nil || t.loop.Now() < t.drain.until {
+		return
+	}
+	for slot := uint32(1); slot < t.conns.High(); slot++ {
+		if c := t.conns.Conn(slot); c.State() == conn.StateClosing {
+			t.out.End(slot, output.Abort, c.Why, "")
+		}
+	}
+}
+
+// turnAway refuses the request of an unfinished connection, or closes the connection if it has sent none.
+func (t *Table) turnAway(slot uint32, c *conn.Conn) {
+	if !c.Is(conn.FlagDead) {
+		t.in.Readable(slot, false)
+	}
+	if c.Unfinished() && !c.Is(conn.FlagDead) {
+		t.reparse(slot, c)
+	}
+	if c.Unfinished() {
+		t.out.End(slot, output.Abort, push.CloseDrain, "")
+	}
 }
 
 func (t *Table) stepDrain() {
@@ -120,7 +148,7 @@ func (t *Table) stepDrain() {
 		c := t.conns.Conn(slot)
 		switch {
 		case c.Unfinished():
-			t.out.End(slot, output.Abort, push.CloseDrain, "")
+			t.turnAway(slot, c)
 		case c.State() == conn.StateOpen:
 			after := time.Duration(rand.Int64N(int64(d.window) + 1))
 			t.sayDrain(slot, c, after)

@@ -150,7 +150,7 @@ func TestAnswerToOurClose(t *testing.T) {
 		t.Helper()
 		c := r.RawWS("user=u")
 		kick(r, push.CloseKicked)
-		c.ExpectClose(push.CloseKicked)
+		c.ExpectCloseFrame(push.CloseKicked)
 		for _, p := range pieces {
 			in := uint64(0)
 			r.Do(func() { in = r.Conns.Totals.BytesIn })
@@ -212,7 +212,7 @@ func TestDrain(t *testing.T) {
 	w := r.RawWS("user=u")
 	silent := r.Raw()
 	r.Eventually("accepted", func() bool { return r.Table.Live() == 5 })
-	r.Do(func() { r.Table.Drain(window) })
+	r.Do(func() { r.Table.Drain(window, time.Hour) })
 	drained := func(f sessiontest.Frame) {
 		t.Helper()
 		if f.Str("type") != "drain" || f.Num("after_ms") < 0 || f.Num("after_ms") > int(window/time.Millisecond) {
@@ -250,7 +250,7 @@ func TestDrainEndsKeptPolls(t *testing.T) {
 	c := r.Raw()
 	c.Ask("user=u")
 	r.Eventually("poll waits", r.Waiting(1))
-	r.Do(func() { r.Table.Drain(time.Minute) })
+	r.Do(func() { r.Table.Drain(time.Minute, time.Hour) })
 	r.Eventually("told", func() bool { return !r.Table.DrainStepping() })
 	r.Send("u", "1", slab.Meta{})
 	frames, _ := c.Answer()
@@ -259,5 +259,36 @@ func TestDrainEndsKeptPolls(t *testing.T) {
 	}
 	if rest := c.Rest(); rest != "" {
 		t.Errorf("after the answer: %q", rest)
+	}
+}
+
+// Firefox discards the last frames if the socket ends before it has sent its Close frame.
+func TestSocketStaysOpenUntilTheClientHasAnsweredTheClose(t *testing.T) {
+	r := sessiontest.New(t, "close.wait", "1m")
+	c := r.RawWS("user=u")
+	kick(r, push.CloseKicked)
+	c.ExpectCloseFrame(push.CloseKicked)
+	for range 3 { // the half-close would follow in the next iteration
+		r.Do(func() {
+			if r.Conns.Conn(1).Is(conn.FlagShut) {
+				t.Error("the node has closed its half of the socket")
+			}
+		})
+	}
+	c.Send(closeFrame(4001, ""))
+	if rest := c.Rest(); rest != "" {
+		t.Errorf("after the close: %q", rest)
+	}
+}
+
+func TestDrainDoesNotWaitForSleepingClients(t *testing.T) {
+	r := sessiontest.New(t, "close.wait", "1m")
+	asleep := r.RawWS("user=asleep")
+	r.Blocked("full", 100, 8<<10)
+	r.Do(func() { r.Table.Drain(0, 0) })
+	r.Eventually("all closed", func() bool { return r.Table.Live() == 0 })
+	asleep.ExpectCloseFrame(push.CloseDrain) // it finds the goodbye when it wakes
+	if n := r.Node.Meters.Closed.Totals()[push.CloseDrain]; n != 2 {
+		t.Errorf("%d drained, want 2", n)
 	}
 }

@@ -211,6 +211,7 @@ func (t *Table) Live() int { return t.conns.Live() }
 // Tick implements reactor.Handler.
 func (t *Table) Tick() {
 	t.conns.UpdateClock()
+	t.cutOffLate()
 	t.conns.Tick(t.comeDue)
 	t.handshakes.Forget()
 	t.relay.Tick()

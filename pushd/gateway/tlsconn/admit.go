@@ -1,14 +1,11 @@
 package tlsconn
 
 import (
-	"errors"
 	"sync/atomic"
 	"time"
 )
 
 // A handshake waits in the loop's admission queue from its ClientHello until the node has time to compute it.
-
-var errOverloaded = errors.New("the node has no CPU time for more handshakes")
 
 const (
 	// unbegunMax limits the handshakes that a loop has admitted, but that still wait for a processor. So the clients
@@ -26,65 +23,55 @@ type admitted struct {
 	refill  int64        // ns clock
 }
 
-// Refuses reports whether the node is too busy for the handshake of a new socket, and then counts a failure. The
-// caller closes the socket unread, which is the cheapest refusal.
-func (t *Conns) Refuses(now int64) bool {
-	if t.waitsOnPurpose() || !t.Admission.Handshakes.Refuses(now) {
-		return false
+func (t *Conns) joinAdmission() {
+	queue := &t.Admission.Handshakes
+	queue.Cost = handshakeCost
+	queue.Blocked = t.blocked
+	queue.Serve = func(slot uint32) {
+		t.shaking[slot].dequeued = t.Loop.Now()
+		t.begin(t.shaking[slot])
 	}
-	t.totals.Failed[failedBusy]++
-	return true
+	queue.Refuse = func(slot uint32) { t.refuse(slot, "the handshake has waited for handshake.queue_wait_max") }
 }
 
-// waitsOnPurpose reports whether the operator limits the rate, so that clients may wait for handshake.timeout.
-func (t *Conns) waitsOnPurpose() bool { return t.Server.Knobs.Rate.Get() != 0 }
-
+// enqueue lets an idle node begin before it reads on, because only the handshake can tell why a client has left.
 func (t *Conns) enqueue(h *handshake) {
 	queue := &t.Admission.Handshakes
 	h.asked = t.Loop.Now()
-	if queue.Len() >= t.share(t.Server.Knobs.Queue.Get()) {
-		t.fail(h.slot, failedBusy, "the handshake queue is full (tls.handshakes_waiting_max)")
-		return
-	}
-	queue.Push(h.slot, h.asked)
-	if queue.Len() == 1 { // an idle node begins before it reads on, because only the handshake can tell why a client has left
-		t.Admit()
+	switch {
+	case queue.Len() >= t.share(t.Server.Knobs.Queue.Get()):
+		t.refuse(h.slot, "the handshake queue is full (tls.handshakes_waiting_max)")
+	case t.Admission.Enter(queue, h.slot, h.asked):
+		t.begin(h)
 	}
 }
 
-// Admit refuses the handshakes that cannot begin in time, and begins as many others as the node has time for. Call it
-// in each loop iteration. It reports whether the loop must not sleep.
-func (t *Conns) Admit() (busy bool) {
-	if t == nil || t.Admission.Handshakes.Len() == 0 {
+// refuse closes a connection. Telling the client when to return would cost the handshake.
+func (t *Conns) refuse(slot uint32, detail string) {
+	t.Admission.Dismiss(t.Loop.Now())
+	t.fail(slot, failedBusy, detail)
+}
+
+// blocked reports whether a limit holds the next handshake back. The end or the first flight of a handshake wakes the
+// loop, and so does a tick.
+func (t *Conns) blocked() bool {
+	return t.running >= t.share(t.Server.Knobs.Most.Get()) || t.unbegun.Load() >= unbegunMax || !t.hasTicket()
+}
+
+// Delayed reports whether a handshake waits in the queue, or has waited there within the given time.
+func (t *Conns) Delayed(slot uint32, within time.Duration) bool {
+	if t == nil || t.shaking[slot] == nil {
 		return false
 	}
-	queue, now := &t.Admission.Handshakes, t.Loop.Now()
-	for !t.waitsOnPurpose() {
-		slot, ok := queue.PopExcess(now)
-		if !ok {
-			break
-		}
-		t.fail(slot, failedBusy, errOverloaded.Error())
-	}
-	// The end or the first flight of a handshake causes the next iteration, and so does a tick.
-	for queue.Len() > 0 && t.running < t.share(t.Server.Knobs.Most.Get()) && t.unbegun.Load() < unbegunMax {
-		if ready, pause := t.Admission.Ready(now); !ready {
-			return pause == 0 || !t.Loop.Alarm(now+int64(pause))
-		}
-		if !t.ticket() {
-			break
-		}
-		t.Admission.Spend(handshakeCost)
-		t.begin(t.shaking[queue.Pop(now)])
-	}
-	return false
+	dequeued := t.shaking[slot].dequeued
+	return t.Admission.Handshakes.Has(slot) || dequeued != 0 && t.Loop.Now()-dequeued < int64(within)
 }
 
 // share is this loop's part of a limit of the node.
 func (t *Conns) share(n int64) int { return int(max(1, n/int64(max(1, t.Loop.Loops)))) }
 
-// ticket takes one from the bucket, which holds what one tick brings.
-func (t *Conns) ticket() bool {
+// hasTicket refills the bucket, which holds what one tick brings.
+func (t *Conns) hasTicket() bool {
 	rate := float64(t.Server.Knobs.Rate.Get()) / float64(max(1, t.Loop.Loops))
 	if rate == 0 {
 		return true
@@ -92,26 +79,15 @@ func (t *Conns) ticket() bool {
 	now := t.Loop.Now()
 	t.tickets = min(1+rate*t.Loop.TickEvery().Seconds(), t.tickets+rate*float64(now-t.refill)/1e9)
 	t.refill = now
-	if t.tickets < 1 {
-		return false
-	}
-	t.tickets--
-	return true
+	return t.tickets >= 1
 }
 
 func (t *Conns) begin(h *handshake) {
 	h.running = true
-	h.overloaded = t.Admission.Handshakes.Overloaded(t.Loop.Now())
+	t.tickets = max(0, t.tickets-1)
 	t.running++
 	t.unbegun.Add(1)
 	t.Server.enter(h)
-}
-
-// worthless reports whether an overloaded node would compute a handshake for a client that has left.
-func (h *handshake) worthless() bool {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	return h.gone && h.overloaded
 }
 
 // forget ends the handshake of a slot, and reports whether there was one.
@@ -122,6 +98,6 @@ func (t *Conns) forget(slot uint32) bool {
 	}
 	h.leave()
 	delete(t.shaking, slot)
-	t.Admission.Handshakes.Leave(slot, t.Loop.Now())
+	t.Admission.Leave(&t.Admission.Handshakes, slot, t.Loop.Now())
 	return true
 }

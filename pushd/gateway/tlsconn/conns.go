@@ -95,8 +95,10 @@ func New(c Config, slots int64) (*Conns, error) {
 		m.Close()
 		return nil, err
 	}
-	return &Conns{Config: c, mapping: m, conns: slab.Take[conn](m, slots), shaking: map[uint32]*handshake{}, known: map[uint32]certified{},
-		std: newLibrary(), own: o}, nil
+	t := &Conns{Config: c, mapping: m, conns: slab.Take[conn](m, slots), shaking: map[uint32]*handshake{}, known: map[uint32]certified{},
+		std: newLibrary(), own: o}
+	t.joinAdmission()
+	return t, nil
 }
 
 // Close unmaps everything; the loop must have ended.

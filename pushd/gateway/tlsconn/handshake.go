@@ -31,7 +31,7 @@ type handshake struct {
 	err     error
 	alert   []byte // the last record that was read, if it is an unencrypted alert
 
-	overloaded bool // the queue was overloaded when it admitted the handshake
+	dequeued int64 // ns clock of the loop when it left the admission queue; 0 if it has not waited there
 
 	mu   sync.Mutex
 	in   []byte
@@ -137,10 +137,6 @@ func (h *handshake) compute() {
 	if h.step == nil {
 		h.began = h.conns.Loop.Clock.Now()
 		h.conns.unbegun.Add(-1)
-		if h.worthless() {
-			h.conns.Loop.Hand(func() { h.conns.finish(h, errOverloaded) })
-			return
-		}
 		h.step, _ = iter.Pull(h.run)
 	}
 	for more := true; more; more = !h.rest() {
@@ -320,10 +316,6 @@ func (t *Conns) finish(h *handshake, err error) {
 		return
 	}
 	delete(t.shaking, slot)
-	if err == errOverloaded {
-		t.fail(slot, failedBusy, err.Error())
-		return
-	}
 	if err != nil {
 		t.write(slot, h.written()) // an alert that says why
 		t.fail(slot, failureOf(err), err.Error())

@@ -18,7 +18,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 		Most: r.Int(knob.Spec{Name: "tls.handshakes_max", Unit: "handshakes", Risk: knob.Medium, Acts: knob.NewConns,
 			Help: "Maximum number of concurrent TLS handshakes. Each handshake uses 40 KB of memory. Further clients wait in a queue."}, 1024, 1, 1<<16),
 		Queue: r.Int(knob.Spec{Name: "tls.handshakes_waiting_max", Unit: "handshakes", Risk: knob.Medium, Acts: knob.NewConns,
-			Help: `Maximum number of clients waiting for a TLS handshake. Each client waits at most for the time set by "handshake.timeout". Further clients are closed with the reason "tls_busy".`}, 4096, 1, 1<<20),
+			Help: `Maximum number of clients waiting for a TLS handshake. Each client waits at most for the time set by "handshake.queue_wait_max". Further clients are closed with the reason "tls_busy".`}, 4096, 1, 1<<20),
 		Own: r.Bool(knob.Spec{Name: "tls.own_records", Risk: knob.Medium, Acts: knob.NewConns,
 			Help: "If on, the node encrypts TLS 1.3 records with its own code after the handshake. This needs 248 bytes per connection, outside the Go heap. Go's TLS library needs 4 to 7 KB per connection."}, true),
 	}

@@ -136,7 +136,6 @@ func (t *Conns) fail(slot uint32, f failure, detail string) {
 	why := push.CloseTLS
 	if f == failedBusy {
 		why = push.CloseTLSBusy
-		t.Loop.Shed(true)
 	}
 	t.End(slot, why, detail)
 }

@@ -16,7 +16,7 @@ type Knobs struct {
 	AddressMax                                 *knob.Int
 	AllowPlain                                 *knob.List[netip.Prefix]
 	Allow, Deny                                *knob.List[netip.Prefix]
-	HandshakeTimeout                           *knob.Duration
+	HandshakeTimeout, QueueWait                *knob.Duration
 	HandshakesMax                              *knob.Int
 	Interval                                   [push.ProtoCount]*knob.Duration // heartbeat, by protocol
 	Timeout                                    [push.ProtoCount]*knob.Duration // likewise
@@ -52,6 +52,8 @@ func NewKnobs(r *knob.Registry, fdMax int64) Knobs {
 			Help: `Clients from these addresses and networks are refused with HTTP status 403 and the reason "denied". Their open connections are closed within one heartbeat interval. The addresses of trusted proxies (--proxy-trusted) are exempt.`}, "NETWORK", netlist.ParseNetwork),
 		HandshakeTimeout: r.Duration(knob.Spec{Name: "handshake.timeout", Risk: knob.Medium, Acts: knob.NewConns,
 			Help: "How long a new client may take to send its complete HTTP request."}, 10*time.Second, 500*time.Millisecond, 2*time.Minute),
+		QueueWait: r.Duration(knob.Spec{Name: "handshake.queue_wait_max", Risk: knob.Medium,
+			Help: `How long a login or a TLS handshake may wait for its turn while the node is busy. The client is then refused with the reason "busy" or "tls_busy". Keep this value below the connect timeouts of your clients and proxies. The client libraries wait for at least 10 s.`}, 8*time.Second, 100*time.Millisecond, time.Minute),
 		HandshakesMax: r.Int(knob.Spec{Name: "handshake.pending_max", Unit: "connections", Risk: knob.Medium,
 			Help: `Maximum number of connections that have not yet sent their request. Beyond this limit, the oldest is closed with the reason "handshake_pressure".`}, 8192, 16, 1<<20),
 		IntervalMax: r.Duration(knob.Spec{Name: "heartbeat.interval_max", Risk: knob.Medium,

@@ -88,7 +88,7 @@ func New(node *Shared, loop *reactor.Loop, capacity int, decrypted func(uint32, 
 	r := &Records{node: &node.Core, counts: &node.Counts, outcomes: &node.Meters.Outcomes, Loop: loop, scratch: make([]byte, 0, 4<<10)}
 	r.unserved, r.census = service.NewUnserved(&node.Router.Wanted), &node.Meters.Census
 	r.replays = &node.Meters.Replays
-	r.Admission = &admission.Loop{Requests: admission.Queue{Books: true}, Pacer: admission.Pacer{Loops: max(1, loop.Loops), Cores: runtime.GOMAXPROCS(0), Quota: node.Quota}}
+	r.Admission = &admission.Loop{WaitMax: node.Knobs.QueueWait.Get, Pacer: admission.Pacer{Loops: max(1, loop.Loops), Cores: runtime.GOMAXPROCS(0), Quota: node.Quota}}
 	n := int64(capacity) + 1 // slot 0 means no connection
 	err := r.mapColumns(n)
 	if err != nil {

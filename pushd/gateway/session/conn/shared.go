@@ -75,6 +75,7 @@ type Core struct {
 type Counts struct {
 	Open      atomic.Int64 // includes handshakes
 	BackEnds  atomic.Int64 // the part of Open that uses the API, which a drain does not wait for
+	Surplus   atomic.Int64 // the part of Open that was accepted beyond conns.max
 	Addresses addresses
 }
 

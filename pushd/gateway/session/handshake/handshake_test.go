@@ -257,7 +257,7 @@ func TestFullNodeReadsTheRequest(t *testing.T) {
 	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Logins.AllowOrigins = []string{"https://a.example"} }, "conns.max", "1")
 	r.RawWS("user=a")
 	c := r.Raw()
-	c.Send(sessiontest.Request(push.ProtoSSE, "user=b", "Origin: https://a.example"))
+	c.Send(sessiontest.Request(push.ProtoStream, "user=b", "Origin: https://a.example"))
 	if got := c.Response(503).Header.Get("Access-Control-Allow-Origin"); got != "https://a.example" {
 		t.Errorf("a page may read it: %q", got)
 	}

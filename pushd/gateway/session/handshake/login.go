@@ -68,7 +68,11 @@ func (h *Handshakes) wait(slot uint32, r *wire.Request, state loginState, id aut
 // Release forgets the login of a connection that has closed.
 func (h *Handshakes) Release(slot uint32) {
 	delete(h.waiting, slot)
-	h.conns.Admission.Requests.Leave(slot, h.loop.Now())
+	h.conns.Admission.Leave(&h.conns.Admission.Requests, slot, h.loop.Now())
+	if h.surplus[slot] {
+		delete(h.surplus, slot)
+		h.counts.Surplus.Add(-1)
+	}
 }
 
 // step continues a login as far as possible, and returns its new state. head is the text of the request.
@@ -115,6 +119,8 @@ func (h *Handshakes) Timeout(slot uint32, c *conn.Conn) {
 	case c.Queue.Dialect && c.Receiving() && uint32(h.loop.Now()/1e9) >= c.Expiry():
 		h.out.End(slot, output.Graceful, push.CloseExpired, "")
 	case h.stateOf(slot, c) != awaitingRequest || h.conns.Admission.Requests.Has(slot):
+	case h.conns.TLSConns.Delayed(slot, h.node.Knobs.HandshakeTimeout.Get()): // the wait for the node does not count
+		h.conns.Due(slot, conn.DueHandshake, queueRetryInterval)
 	case c.Is(conn.FlagKeep):
 		h.out.End(slot, output.Abort, push.ClosePollDone, "")
 	default:
@@ -134,7 +140,7 @@ func (h *Handshakes) screen(slot uint32, c *conn.Conn, r *wire.Request, head []b
 		}
 	}
 	switch {
-	case c.Why == push.CloseMaxConns && !r.Dispatch:
+	case findsNodeFull(c, r):
 		h.full(slot, r)
 	case h.networks.Denied(h.conns.PeerOf(c).Addr()):
 		h.reject(slot, push.CloseDenied, deniedAddress, r)

@@ -52,9 +52,11 @@ type Handshakes struct {
 	bridge     *bridge.Bridge       // see conn.Shared
 	dispatcher *dispatch.Dispatcher // see conn.Fleet
 
-	oldest  conn.FIFO[conn.Entry]    // unfinished handshakes, oldest first
-	waiting map[uint32]*waitingLogin // by slot
-	called  call
+	oldest   conn.FIFO[conn.Entry]    // unfinished handshakes, oldest first
+	waiting  map[uint32]*waitingLogin // by slot
+	surplus  map[uint32]bool          // the slots that count in conn.Counts.Surplus
+	called   call
+	stopping bool
 
 	awaitingStore int // calls of Inbox.Prepare
 
@@ -70,9 +72,12 @@ func New(r *conn.Records, shared *conn.Shared, out *output.Writer, set *members.
 		relay: requests, reparse: reparse,
 		counts: &shared.Counts, networks: &shared.Networks, access: &shared.Access, logins: &shared.Logins, store: &shared.Store,
 		closed: shared.Meters.Closed, outcomes: &shared.Meters.Outcomes, bridge: shared.Bridge, dispatcher: shared.Fleet.Dispatch,
-		waiting: map[uint32]*waitingLogin{},
+		waiting: map[uint32]*waitingLogin{}, surplus: map[uint32]bool{},
 	}
 	r.Admission.Pending = h.pending
+	r.Admission.Requests.Serve = func(slot uint32) { h.resume(call{slot, false}) }
+	r.Admission.Requests.Refuse = func(slot uint32) { h.resume(call{slot, true}) }
+	r.Loop.HasRoom = h.hasRoom
 	return h
 }
 
@@ -80,18 +85,9 @@ func New(r *conn.Records, shared *conn.Shared, out *output.Writer, set *members.
 func (h *Handshakes) Accept(fd int, peer netip.AddrPort, from *reactor.Listener) (uint64, bool) {
 	h.conns.UpdateClock()
 	h.conns.Totals.Accepted++
-	over := h.counts.Open.Add(1) - h.node.Knobs.ConnsMax.Get()
-	if over > RefusedMax || over > 0 && from.TLS { // a handshake would cost what the node does not have
-		h.refuse(fd, peer, push.CloseMaxConns)
-		return 0, false
-	}
+	full := h.counts.Open.Add(1) > h.node.Knobs.ConnsMax.Get()
 	if from.TLS && !from.Proxy && h.networks.Denied(peer.Addr()) { // not worth a handshake
 		h.refuse(fd, peer, push.CloseDenied)
-		return 0, false
-	}
-	if from.TLS && h.conns.TLSConns.Refuses(h.loop.Now()) {
-		h.loop.Shed(true)
-		h.refuse(fd, peer, push.CloseTLSBusy)
 		return 0, false
 	}
 	state := conn.StateHandshake
@@ -104,8 +100,10 @@ func (h *Handshakes) Accept(fd int, peer netip.AddrPort, from *reactor.Listener)
 		return 0, false
 	}
 	c := h.conns.Conn(slot)
-	if over > 0 {
+	if full {
 		c.Why = push.CloseMaxConns // said once it has asked
+		h.surplus[slot] = true
+		h.counts.Surplus.Add(1)
 	}
 	if from.TLS {
 		h.conns.TLSConns.Start(slot, fd)
@@ -119,10 +117,20 @@ func (h *Handshakes) Accept(fd int, peer netip.AddrPort, from *reactor.Listener)
 	return h.conns.EventData(slot), true
 }
 
-// RefusedMax is how many connections beyond conns.max are heard out, to be told that
-// the node is full: an answer to a request that was not read is lost with it, and a
-// proxy takes the node for broken. More are cut off.
+// RefusedMax is how many connections beyond conns.max are heard out at a time, to be told that the node is full.
+// Further ones wait in the listen queue: a proxy would take a node that cuts them off for broken.
 const RefusedMax = 256
+
+// hasRoom reports whether the loop may accept a connection. Open alone would not do, because an operator can lower
+// conns.max below it.
+func (h *Handshakes) hasRoom() bool {
+	return h.counts.Surplus.Load() < RefusedMax || h.counts.Open.Load() < h.node.Knobs.ConnsMax.Get()+RefusedMax
+}
+
+// findsNodeFull reports whether a request is to be refused because of conns.max.
+func findsNodeFull(c *conn.Conn, r *wire.Request) bool {
+	return c.Why == push.CloseMaxConns && !r.Dispatch
+}
 
 // refuse cuts off a connection before it has a record.
 func (h *Handshakes) refuse(fd int, peer netip.AddrPort, why push.CloseReason) {
@@ -176,7 +184,7 @@ func (h *Handshakes) Forget() {
 func (h *Handshakes) relievePressure() {
 	limit := h.node.Knobs.HandshakesMax.Get() / int64(max(1, h.loop.Loops))
 	queue := &h.conns.Admission.Requests
-	if h.conns.Totals.Open[push.ProtoNone]-int64(queue.Len()) <= max(1, limit) {
+	if h.conns.Totals.Open[push.ProtoNone]-int64(h.conns.Admission.Len()) <= max(1, limit) {
 		return
 	}
 	for h.oldest.Len() > 0 {
@@ -247,12 +255,15 @@ func (h *Handshakes) parse(slot uint32, b []byte, leaving bool) (n int) {
 		h.out.End(slot, output.Answered, push.CloseClient, "preflight")
 		return 0
 	}
-	if !h.hasTurn(slot, h.conns.Conn(slot), req, b[:n], leaving) {
+	c := h.conns.Conn(slot)
+	if !h.hasTurn(slot, c, req, b[:n], leaving) {
 		return 0
 	}
-	began := h.node.Clock.Now()
+	began, charged := h.node.Clock.Now(), isLogin(c, req)
 	state := h.step(slot, req, b[:n])
-	h.conns.Admission.Spend(time.Duration(h.node.Clock.Now() - began))
+	if charged {
+		h.conns.Admission.Spend(time.Duration(h.node.Clock.Now() - began))
+	}
 	if state != finished {
 		return 0
 	}
@@ -329,18 +340,26 @@ func (h *Handshakes) reject(slot uint32, why push.CloseReason, e *wire.HTTPError
 		h.rejectDialect(slot, r, protocol.Rejected{Reason: why, Code: e.Code, Message: e.Message})
 		return
 	}
-	endsForGood := r != nil && r.Proto == push.ProtoSSE && e.RetryMS > 0 // as an EventSource does after an error status
-	if r == nil || !r.SeesCloseOnly() && !endsForGood {
+	mustReturn := r != nil && r.Proto == push.ProtoSSE && !r.Dispatch && passes(e) // an error status ends an EventSource for good
+	if r == nil || !r.SeesCloseOnly() && !mustReturn {
 		h.out.Control(slot, c, wire.AppendHTTPError(h.conns.Scratch(), e, r))
 		h.out.End(slot, output.Answered, why, detail)
 		return
 	}
 	h.conns.SetProto(c, r.Proto)
 	r.RetryMS = e.RetryMS
+	if mustReturn && r.RetryMS == 0 {
+		r.RetryMS = RetryLeast*1000 + rand.Int64N((RetryMost-RetryLeast)*1000)
+	}
 	p := c.Protocol()
-	refusal := p.Encode(p.Hello(h.conns.Scratch(), r), protocol.Refused{Code: e.Code, Message: e.Message, RetryMS: e.RetryMS})
+	refusal := p.Encode(p.Hello(h.conns.Scratch(), r), protocol.Refused{Code: e.Code, Message: e.Message, RetryMS: r.RetryMS})
 	h.out.Control(slot, c, p.Close(refusal, why)) // one write, because a storm has many refusals
 	h.out.End(slot, output.Answered, why, detail)
+}
+
+// passes reports whether a refusal ends with time.
+func passes(e *wire.HTTPError) bool {
+	return e.Status == http.StatusTooManyRequests || e.Status == http.StatusServiceUnavailable && e != shadowOnly
 }
 
 // foreignPage answers any page that a visitor of this machine has opened: without

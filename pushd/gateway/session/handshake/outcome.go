@@ -40,11 +40,7 @@ func (h *Handshakes) CountAbandoned(slot uint32, c *conn.Conn) {
 	if c.Why != push.CloseGone && c.Why != push.CloseClient {
 		return
 	}
-	queue := &h.conns.Admission.Requests
-	if queue.Has(slot) { // the client may have spent its patience in the listen queue
-		h.loop.Shed(false)
-	}
-	if queue.Has(slot) && queue.Overloaded(h.loop.Now()) {
+	if h.conns.Admission.Requests.Has(slot) && h.conns.Admission.Overloaded(h.loop.Now()) {
 		h.outcomes.Refused(pushdapi.RequestConnect, "", push.CloseBusy.String(), outcome.Client{Addr: h.conns.PeerOf(c).Addr()})
 		return
 	}

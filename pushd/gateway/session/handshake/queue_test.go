@@ -60,9 +60,9 @@ func (s *starved) awaitWaiting(n int) {
 
 func TestLoginsWaitWhileConnectedClientsAreServed(t *testing.T) {
 	t.Parallel()
-	s := starve(t, "handshake.pending_max", "16")
+	s := starve(t, "handshake.pending_max", "16", "handshake.queue_wait_max", "1m")
 	var waiting []*sessiontest.Raw
-	for i := range 16 { // a stalled queue refuses further ones after half a second
+	for i := range 16 {
 		waiting = append(waiting, s.ask(push.ProtoStream, fmt.Sprint("token=u", i)))
 		s.awaitWaiting(i + 1)
 	}
@@ -86,12 +86,7 @@ func TestLoginsWaitWhileConnectedClientsAreServed(t *testing.T) {
 
 func TestRefusedLoginIsToldWhenToReturn(t *testing.T) {
 	t.Parallel()
-	s := starve(t)
-	for i := range 100 {
-		s.ask(push.ProtoStream, fmt.Sprint("token=u", i))
-	}
-	s.Eventually("the excess is refused", func() bool { return s.Conns.Admission.Backlog(s.Loop.Now()).Deferred > 0 })
-
+	s := starve(t, "handshake.queue_wait_max", "100ms")
 	response := s.ask(push.ProtoStream, "token=program").Response(503)
 	var refusal struct {
 		Code    string
@@ -115,5 +110,43 @@ func TestRefusedLoginIsToldWhenToReturn(t *testing.T) {
 	}
 	if got := s.verified.Load(); got != 1 {
 		t.Errorf("%d tokens were verified", got)
+	}
+}
+
+func TestPollsDoNotUseTheTimeOfLogins(t *testing.T) {
+	t.Parallel()
+	s := starve(t)
+	pause := func() (pause time.Duration) {
+		s.Do(func() { _, pause = s.Conns.Admission.Ready(s.Loop.Now()) })
+		return pause
+	}
+	s.Do(func() { // any charge would close the credit, and the quota is overdrawn
+		s.Conns.Admission.Pacer = admission.Pacer{Loops: 1, Quota: s.Node.Quota, Pending: func() int { return 0 }}
+	})
+	s.ask(push.ProtoPoll, "token=first&last="+s.connected.Hello.Str("pos")).Response(200)
+	if got := pause(); got != 0 {
+		t.Errorf("after a poll, logins wait for %v", got)
+	}
+	s.ask(push.ProtoStream, "token=new").Response(200)
+	if pause() == 0 {
+		t.Error("a login was not charged either")
+	}
+}
+
+func TestStopTellsWaitingLoginsToReturn(t *testing.T) {
+	t.Parallel()
+	s := starve(t, "handshake.queue_wait_max", "1m")
+	source := s.ask(push.ProtoSSE, "token=source")
+	s.awaitWaiting(1)
+	var unread *sessiontest.Raw
+	s.Do(func() {
+		unread = s.ask(push.ProtoSSE, "token=unread")
+		s.Table.Drain(0, time.Hour)
+	})
+	for _, c := range []*sessiontest.Raw{source, unread} {
+		events, err := io.ReadAll(c.Response(200).Body)
+		if err != nil || !strings.HasPrefix(string(events), "retry: 1000\n\nevent: refused\n") {
+			t.Errorf("an EventSource gets %q, %v", events, err)
+		}
 	}
 }

@@ -1,6 +1,8 @@
 package handshake_test
 
 import (
+	"io"
+	"regexp"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/push"
@@ -30,11 +32,27 @@ func TestClosedListMarksRefusals(t *testing.T) {
 	if row := latest(2); !row.Refused || row.User != "" || row.ClaimedUser != "bob" {
 		t.Errorf("a refused request: %+v", row)
 	}
+	r.Node.Counts.Open.Add(-16)
+}
 
-	r.Node.Counts.Open.Add(handshake.RefusedMax + 1)
-	r.Raw()
-	if row := latest(3); !row.Refused || row.Reason != "max_conns" || row.Conn != "" || row.Peer == "" {
-		t.Errorf("a socket that was closed at once: %+v", row)
+// A proxy turns a connection that is cut off into an error status.
+func TestFullNodeAnswersEveryClient(t *testing.T) {
+	t.Parallel()
+	r := sessiontest.New(t, "conns.max", "16", "handshake.timeout", "2m", "close.wait", "1m")
+	r.Node.Counts.Open.Add(5000) // as after conns.max was lowered
+	defer r.Node.Counts.Open.Add(-5000)
+	var clients []*sessiontest.Raw
+	for range handshake.RefusedMax + 50 {
+		clients = append(clients, r.Raw())
 	}
-	r.Node.Counts.Open.Add(-16 - handshake.RefusedMax - 1)
+	r.Eventually("the first are accepted", func() bool { return r.Table.Live() == handshake.RefusedMax })
+	for _, c := range clients {
+		c.Send(sessiontest.Request(push.ProtoSSE, "user=u"))
+		events, err := io.ReadAll(c.Response(200).Body)
+		if err != nil || !regexp.MustCompile(`^retry: \d{4,5}\n\nevent: refused\n.*"max_conns"`).Match(events) {
+			t.Fatalf("an EventSource gets %q, %v", events, err)
+		}
+		c.Close()
+	}
+	r.Eventually("all have left", func() bool { return r.Node.Counts.Surplus.Load() == 0 })
 }

@@ -97,8 +97,14 @@ func (o *Writer) dropWaiting(slot uint32, c *conn.Conn) {
 	o.queues.DropWaiting(&c.Queue, slot, push.DropClosed)
 }
 
+// awaitsCloseFrame reports whether the socket stays open until the client has answered the Close frame. Firefox
+// discards the last frames if the socket ends earlier. After an invalid frame, the answer could not be decoded.
+func awaitsCloseFrame(c *conn.Conn) bool {
+	return c.Protocol().Duplex && c.Why != push.CloseProtocol && c.Why != push.CloseUTF8 && c.Why != push.CloseOversize
+}
+
 // Part goes on with the end of a connection when all is written: first the
-// close frame, then our half of the socket.
+// close frame, then our half of the socket, unless a WebSocket client has to answer first.
 func (o *Writer) Part(slot uint32, c *conn.Conn) {
 	switch {
 	case !c.Is(conn.FlagClosed):
@@ -107,6 +113,7 @@ func (o *Writer) Part(slot uint32, c *conn.Conn) {
 		o.conns.MarkDirty(slot)
 	case c.Why == push.CloseClient && c.Protocol().Duplex:
 		o.End(slot, Abort, c.Why, "")
+	case awaitsCloseFrame(c):
 	case !c.Is(conn.FlagShut):
 		c.Set(conn.FlagShut)
 		o.conns.TLSConns.Bye(slot)

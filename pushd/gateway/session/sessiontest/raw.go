@@ -140,15 +140,22 @@ func (c *Raw) Say(s string) {
 // ExpectClose reads the Close frame and the end of the connection.
 func (c *Raw) ExpectClose(why push.CloseReason) {
 	c.T.Helper()
+	c.ExpectCloseFrame(why)
+	_, _ = c.Write(wstest.Frame(true, 0, wstest.CloseOp, "")) // the node may have closed already
+	if rest := c.Rest(); rest != "" {
+		c.T.Fatalf("after the Close frame: %.200q", rest)
+	}
+}
+
+// ExpectCloseFrame reads up to the Close frame, and does not answer it.
+func (c *Raw) ExpectCloseFrame(why push.CloseReason) {
+	c.T.Helper()
 	f := c.Frame()
 	for f.Op != wstest.CloseOp {
 		f = c.Frame()
 	}
 	if len(f.Payload) < 2 || binary.BigEndian.Uint16(f.Payload) != why.Code() || string(f.Payload[2:]) != why.String() {
 		c.T.Fatalf("close %q, want %d %s", f.Payload, why.Code(), why)
-	}
-	if rest := c.Rest(); rest != "" {
-		c.T.Fatalf("after the Close frame: %.200q", rest)
 	}
 }
 
