@@ -21,6 +21,7 @@ need() {
 	command -v "$program" >/dev/null 2>&1 || packages="$packages $*"
 }
 need chromium chromium
+need firefox-esr firefox-esr # from version 153 on, it loses the frames before an early half-close
 need haproxy haproxy
 need curl curl
 need node nodejs

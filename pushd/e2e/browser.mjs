@@ -1,4 +1,4 @@
-// Opens the page at the URL given as the first argument in a real browser and
+// Opens the page at the URL given as the first argument in the browser that FIREFOX or CHROMIUM names, and
 // writes what the page tells as lines of JSON, until standard input ends. A
 // line {"run": "CODE"} is run in the page, {"go": "URL"} opens another one, and
 // {"signal": "SIGSTOP"} is for all processes of the browser.
@@ -7,9 +7,11 @@ import puppeteer from "puppeteer-core";
 
 const say = o => process.stdout.write(JSON.stringify(o) + "\n");
 const browser = await puppeteer.launch({
-  executablePath: process.env.CHROMIUM,
   acceptInsecureCerts: true, // nodes have certificates of the tests
-  args: ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"],
+  timeout: 120_000,
+  ...process.env.FIREFOX
+    ? { browser: "firefox", executablePath: process.env.FIREFOX }
+    : { executablePath: process.env.CHROMIUM, args: ["--headless=new", "--no-sandbox", "--disable-gpu", "--disable-dev-shm-usage"] },
 });
 try {
   const page = await browser.newPage();

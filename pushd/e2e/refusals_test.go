@@ -1,0 +1,143 @@
+//go:build e2e
+
+package e2e
+
+import (
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"path/filepath"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testprogram"
+	"github.com/pushfleet/pushfleet/pushd/gateway/admission"
+	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
+	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	sessionconn "github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
+)
+
+// refuser is a loop that refuses every client for one reason. It runs in the test, because a program cannot be kept
+// busy for exactly as long as the browsers need.
+type refuser struct {
+	*sessiontest.Rig
+	lacksKeys atomic.Bool
+	relent    func() // ends the refusals
+}
+
+func (r *refuser) Verify(token string, waited time.Duration) (auth.Identity, error) {
+	if r.lacksKeys.Load() {
+		return sessiontest.Tokens{}.Verify("lost", time.Hour)
+	}
+	return sessiontest.Tokens{}.Verify(token, waited)
+}
+
+func startRefuser(t *testing.T, code, site string) *refuser {
+	r, began, appKnobs := &refuser{}, time.Now(), knob.NewRegistry()
+	r.Rig = sessiontest.StartWith(t, false, func(s *sessionconn.Shared) {
+		s.Access.Verifier = r
+		s.Logins.AllowOrigins = []string{site}
+		s.Networks.Proxies = nil // all clients have one address
+		s.Apps = apps.New(appKnobs, []string{"shop"})
+		s.Quota = &admission.Quota{Spent: func() time.Duration { return time.Since(began) }}
+	})
+	limit := func(knobs *knob.Registry, name string) {
+		set := func(value string) {
+			if _, err := knobs.Set(name, value, "test", ""); err != nil {
+				t.Fatal(err)
+			}
+		}
+		set("1")
+		r.WS("token=shop:first")
+		r.relent = func() { set("1000") }
+	}
+	switch code {
+	case "max_conns":
+		limit(r.Knobs, "conns.max")
+	case "address":
+		limit(r.Knobs, "conns.address_max")
+	case "app_full":
+		limit(appKnobs, "app.shop.conns_max")
+	case "keys":
+		r.SetKnob("handshake.timeout", "2s") // also limits the wait for the keys
+		r.lacksKeys.Store(true)
+		r.relent = func() { r.lacksKeys.Store(false) }
+	case "busy":
+		r.SetKnob("handshake.queue_wait_max", "100ms")
+		r.Do(func() {
+			r.Node.Quota.Set(1e-6)
+			r.Conns.Admission.Ready(r.Loop.Now())
+			r.Conns.Admission.Spend(time.Second)
+		})
+		r.relent = func() { r.Node.Quota.Set(0) }
+	}
+	return r
+}
+
+// forward runs the proxy in front of a client listener, and returns the proxy's address.
+func (command defaultProxy) forward(t *testing.T, back string) string {
+	t.Helper()
+	front, socket := listener(t)
+	socket.Close()
+	testprogram.Run(t, command(t, shortDir(t), front, back))
+	eventually(t, "the proxy listens", func() bool {
+		c, err := net.Dial("tcp", front)
+		return err == nil && c.Close() == nil
+	})
+	return front
+}
+
+// TestEveryClientReturnsAfterAPassingRefusal uses the JavaScript library, and the browsers' own EventSource.
+func TestEveryClientReturnsAfterAPassingRefusal(t *testing.T) {
+	t.Parallel()
+	modules(t)
+	library := filepath.Join(t.TempDir(), "pushfleet.js")
+	output(t, nil, tool(t, "../../clients/js/node_modules/.bin/esbuild"), "../../clients/js/src/index.ts", "--bundle", "--format=esm", "--outfile="+library)
+	files := http.NewServeMux()
+	files.Handle("/", http.FileServer(http.Dir(".")))
+	files.HandleFunc("/pushfleet.js", func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, library) })
+	site := httptest.NewServer(files)
+	t.Cleanup(site.Close)
+
+	type client struct {
+		page       *driver
+		name, code string
+	}
+	var clients []client
+	var refusers []*refuser
+	routes := map[[2]string]string{} // addresses by refusal and route
+	for _, code := range []string{"busy", "max_conns", "address", "app_full", "keys"} {
+		r := startRefuser(t, code, site.URL)
+		refusers = append(refusers, r)
+		routes[[2]string{code, "direct"}] = r.Addr
+		routes[[2]string{code, "haproxy"}] = defaultProxy(defaultHAProxy).forward(t, r.Addr)
+		routes[[2]string{code, "nginx"}] = defaultProxy(defaultNginx).forward(t, r.Addr)
+	}
+	for variable, program := range map[string]string{"CHROMIUM": "chromium", "FIREFOX": "firefox-esr"} {
+		page := drive(t, []string{variable + "=" + tool(t, program)}, tool(t, "node"), "browser.mjs", site.URL+"/refusals.html")
+		for route, address := range routes {
+			for _, transport := range []string{"ws", "sse", "stream", "poll"} {
+				name := strings.Join([]string{program, route[0], route[1], transport}, "-")
+				page.do(map[string]any{"run": fmt.Sprintf("visit(%q, %q, %q)", name, transport, "http://"+address+"/connect?token=shop:"+name)})
+				clients = append(clients, client{page, name, route[0]})
+			}
+		}
+	}
+
+	for _, c := range clients {
+		if e := c.page.next(c.name, "refused"); !strings.HasPrefix(e.Text, c.code+":") {
+			t.Errorf("%s is told %q", c.name, e.Text)
+		}
+	}
+	for _, r := range refusers {
+		r.relent()
+	}
+	for _, c := range clients {
+		c.page.next(c.name, "open")
+	}
+}
