@@ -187,8 +187,8 @@ func (d *Driver) makeSwarm() (err error) {
 	if d.secure {
 		o.TLS = d.handshakes.config(teewire.TLSUsed | teewire.TLSHybrid)
 	}
-	// Setting up a step must not be a storm, and a loop never refuses 16 logins as busy. Plain logins over a network
-	// need more at a time, to cover the round trips. StartMessages lifts the limit.
+	// Setting up a step must not be a storm. Plain logins over a network need more than 16 for each loop at a
+	// time, to cover the round trips. StartMessages lifts the limit.
 	if d.opts.Measure && (d.handshakes.target.IsValid() || d.target.Addr().IsLoopback()) {
 		o.HandshakesMax = 16 * d.loops
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/admission"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -30,11 +31,17 @@ func (s *starved) Verify(token string, waited time.Duration) (auth.Identity, err
 	return sessiontest.Tokens{}.Verify(token, waited)
 }
 
+// unservedDialect claims a path. No test lets its clients log in.
+type unservedDialect struct{ protocol.Dialect }
+
+func (unservedDialect) Claims(path string) bool { return path == "/dialect" }
+func (unservedDialect) Subprotocol() string     { return "" }
+
 func starve(t *testing.T, knobs ...string) *starved {
 	s := &starved{}
 	began := time.Now()
 	s.Rig = sessiontest.StartWith(t, false, func(shared *conn.Shared) {
-		shared.Access.Verifier = s
+		shared.Access.Verifier, shared.Access.Dialect = s, unservedDialect{}
 		shared.Quota = &admission.Quota{Spent: func() time.Duration { return time.Since(began) }}
 	}, knobs...)
 	s.connected = s.WS("token=first&resume=1")
@@ -111,6 +118,23 @@ func TestRefusedLoginIsToldWhenToReturn(t *testing.T) {
 	if got := s.verified.Load(); got != 1 {
 		t.Errorf("%d tokens were verified", got)
 	}
+}
+
+// pusher-js retries every second whatever it is told, so its times would delay the clients that do wait.
+func TestRefusedDialectClientBooksNoTime(t *testing.T) {
+	t.Parallel()
+	s := starve(t, "handshake.queue_wait_max", "100ms")
+	c := s.Raw()
+	c.Send(strings.Replace(sessiontest.Request(push.ProtoWS, ""), "/connect", "/dialect", 1))
+	c.Response(101)
+	if frame := string(c.Frame().Payload); !strings.Contains(frame, "4100") {
+		t.Errorf("the client gets %s", frame)
+	}
+	s.Do(func() {
+		if b := s.Conns.Admission.Backlog(s.Loop.Now()); b.Deferred != 0 || !b.Partial {
+			t.Errorf("the backlog is %+v", b)
+		}
+	})
 }
 
 func TestPollsDoNotUseTheTimeOfLogins(t *testing.T) {
