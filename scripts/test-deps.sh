@@ -21,7 +21,9 @@ need() {
 	command -v "$program" >/dev/null 2>&1 || packages="$packages $*"
 }
 need chromium chromium
-need firefox-esr firefox-esr # from version 153 on, it loses the frames before an early half-close
+# Before version 153, Firefox hides an early half-close by the node.
+firefox=$(firefox-esr --version 2>/dev/null | sed 's/[^0-9]*\([0-9]*\).*/\1/')
+[ "${firefox:-0}" -ge 153 ] || packages="$packages firefox-esr"
 need haproxy haproxy
 need curl curl
 need node nodejs

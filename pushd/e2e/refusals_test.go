@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"crypto/tls"
 	"fmt"
 	"net"
 	"net/http"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testprogram"
 	"github.com/pushfleet/pushfleet/pushd/gateway/admission"
 	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
@@ -63,6 +65,8 @@ func startRefuser(t *testing.T, code, site string) *refuser {
 		limit(r.Knobs, "conns.address_max")
 	case "app_full":
 		limit(appKnobs, "app.shop.conns_max")
+	case "sessions":
+		limit(r.Knobs, "user.sessions_max")
 	case "keys":
 		r.SetKnob("handshake.timeout", "2s") // also limits the wait for the keys
 		r.lacksKeys.Store(true)
@@ -77,6 +81,32 @@ func startRefuser(t *testing.T, code, site string) *refuser {
 		r.relent = func() { r.Node.Quota.Set(0) }
 	}
 	return r
+}
+
+// refuseHandshakes starts a node whose only place for a TLS handshake is taken until relent is called.
+func refuseHandshakes(t *testing.T, site string) (address string, relent func()) {
+	n, _, address := startTLS(t, "--cors-allow-origins", site, "--loops", "1",
+		"--knob", "tls.handshakes_max=1", "--knob", "handshake.timeout=2m", "--knob", "handshake.queue_wait_max=100ms")
+	c, err := net.Dial("tcp", address)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { c.Close() })
+	answered := make(chan struct{})
+	stall := func(tls.ConnectionState) error { close(answered); <-t.Context().Done(); return net.ErrClosed }
+	go func() { _ = tls.Client(c, &tls.Config{InsecureSkipVerify: true, VerifyConnection: stall}).Handshake() }() // ends with the test
+	select {
+	case <-answered:
+	case <-time.After(patience):
+		t.Fatal("the node does not answer a handshake")
+	}
+	return address, func() {
+		for name, value := range map[string]string{"tls.handshakes_max": "1000", "handshake.queue_wait_max": "8s"} {
+			if _, err := n.API.SetKnob(t.Context(), name, pushdapi.KnobSet{Value: value, Why: t.Name()}); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
 }
 
 // forward runs the proxy in front of a client listener, and returns the proxy's address.
@@ -104,40 +134,48 @@ func TestEveryClientReturnsAfterAPassingRefusal(t *testing.T) {
 	site := httptest.NewServer(files)
 	t.Cleanup(site.Close)
 
-	type client struct {
-		page       *driver
-		name, code string
-	}
-	var clients []client
-	var refusers []*refuser
-	routes := map[[2]string]string{} // addresses by refusal and route
-	for _, code := range []string{"busy", "max_conns", "address", "app_full", "keys"} {
+	type route struct{ code, name, origin string }
+	secure, relent := refuseHandshakes(t, site.URL)
+	routes := []route{{"tls_busy", "direct", "https://" + secure}} // a proxy makes the handshakes itself
+	refusers := map[string]*refuser{}
+	for _, code := range []string{"busy", "max_conns", "address", "app_full", "sessions", "keys"} {
 		r := startRefuser(t, code, site.URL)
-		refusers = append(refusers, r)
-		routes[[2]string{code, "direct"}] = r.Addr
-		routes[[2]string{code, "haproxy"}] = defaultProxy(defaultHAProxy).forward(t, r.Addr)
-		routes[[2]string{code, "nginx"}] = defaultProxy(defaultNginx).forward(t, r.Addr)
+		refusers[code] = r
+		routes = append(routes, route{code, "direct", "http://" + r.Addr},
+			route{code, "haproxy", "http://" + defaultProxy(defaultHAProxy).forward(t, r.Addr)},
+			route{code, "nginx", "http://" + defaultProxy(defaultNginx).forward(t, r.Addr)})
 	}
+	clients := map[string]*driver{} // their pages, by name
+	ofOneUser := 1                  // the connection that has taken the user's only place
 	for variable, program := range map[string]string{"CHROMIUM": "chromium", "FIREFOX": "firefox-esr"} {
 		page := drive(t, []string{variable + "=" + tool(t, program)}, tool(t, "node"), "browser.mjs", site.URL+"/refusals.html")
-		for route, address := range routes {
+		for _, route := range routes {
 			for _, transport := range []string{"ws", "sse", "stream", "poll"} {
-				name := strings.Join([]string{program, route[0], route[1], transport}, "-")
-				page.do(map[string]any{"run": fmt.Sprintf("visit(%q, %q, %q)", name, transport, "http://"+address+"/connect?token=shop:"+name)})
-				clients = append(clients, client{page, name, route[0]})
+				name := strings.Join([]string{program, route.code, route.name, transport}, "-")
+				login := "token=shop:" + name
+				switch route.code {
+				case "tls_busy":
+					login = "user=" + name
+				case "sessions":
+					login = "token=shop:first"
+					ofOneUser++
+				}
+				page.do(map[string]any{"run": fmt.Sprintf("visit(%q, %q, %q, %q)", name, transport, route.origin+"/connect?"+login, route.code)})
+				clients[name] = page
 			}
 		}
 	}
 
-	for _, c := range clients {
-		if e := c.page.next(c.name, "refused"); !strings.HasPrefix(e.Text, c.code+":") {
-			t.Errorf("%s is told %q", c.name, e.Text)
-		}
+	for name, page := range clients {
+		page.next(name, "refused")
 	}
+	relent()
 	for _, r := range refusers {
 		r.relent()
 	}
-	for _, c := range clients {
-		c.page.next(c.name, "open")
+	for name, page := range clients {
+		page.next(name, "open")
 	}
+	// The refusal "sessions" has a hello too.
+	eventually(t, "all clients of one user are back", func() bool { return int(refusers["sessions"].Node.Router.Counts().Links) == ofOneUser })
 }
