@@ -62,7 +62,7 @@ func (w *worker) choose(slot uint32, c *record) (window int) {
 		return r.Window
 	}
 	i := w.first + int(slot)
-	c.proto = w.swarm.opts.Protos.pick(i, protoStep, push.ProtoWS)
+	c.proto = Transport(w.swarm.opts.Protos, i)
 	c.profile = w.swarm.opts.Profiles.pick(i, profileStep, Fast)
 	if c.profile == Slow || c.profile == Stalled {
 		return smallBuffer

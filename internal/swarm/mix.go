@@ -5,6 +5,7 @@ import (
 	"math"
 	"strings"
 
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/quantity"
 )
 
@@ -86,6 +87,9 @@ func ParseMix[T any](s string, parse func(string) (T, error)) (Mix[T], error) {
 	}
 	return m, nil
 }
+
+// Transport returns the transport of connection i in a mix, which is WebSocket if the mix is empty.
+func Transport(m Mix[push.Proto], i int) push.Proto { return m.pick(i, protoStep, push.ProtoWS) }
 
 // pick chooses for connection i. Multiples of an irrational step fill the unit
 // interval evenly, so that any run of connections has the shares asked for.

@@ -247,6 +247,13 @@ func (w *worker) bodyEnd(slot uint32, c *record) {
 	switch {
 	case c.proto != push.ProtoPoll:
 		w.lose(slot, c, "end of stream")
+	case w.swarm.opts.Manual && w.swarm.opts.Hooks.NextPoll != nil && c.flags&flagBye == 0:
+		w.requests[slot] = new(w.swarm.opts.Hooks.NextPoll(w.first + int(slot)))
+		if !w.requests[slot].Last {
+			c.pos = 0
+		}
+		c.remain, c.hlen = 0, 0
+		w.ask(slot, c)
 	case w.swarm.opts.Manual:
 		w.end(slot, c, PollDone, never)
 	case c.flags&flagBye != 0:

@@ -70,6 +70,8 @@ type Hooks struct {
 	Closed  func(conn int, reason string)
 	Failed  func(conn int, reason string)       // it did not open and will not be tried again
 	Retry   func(conn int, after time.Duration) // a refusal says when to return; precedes Failed
+	// NextPoll lets a manual swarm keep the connection of an answered poll, and returns the next request on it.
+	NextPoll func(conn int) Request
 }
 
 func (o *Options) defaults() {

@@ -15,7 +15,10 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/quantity"
+	"github.com/pushfleet/pushfleet/internal/swarm"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/bench/users"
 	"github.com/pushfleet/pushfleet/pushctl/message"
@@ -25,9 +28,9 @@ func benchUsers(e *app.Env, p peers) *cli.Command {
 	return &cli.Command{
 		Name: "users", Usage: "load a test fleet with realistic users, and check every delivery",
 		UsageText: "pushctl bench users --key FILE [--test-fleet] [--users N] [--for TIME] [--step STEP]…",
-		Description: `Each user logs in with a token at a random node, has a private group, and is in three rooms of 20 members. A user gets a direct message every 100 s and a stored one every 1,000 s, and a room gets a message every 500 s. Once in 1,000 s, a user leaves for 3 s and resumes. The clients use WebSockets, with the timeouts of the JavaScript library.
+		Description: `Each user logs in with a token at a random node, has a private group, and is in three rooms of 20 members. A user gets a direct message every 100 s and a stored one every 1,000 s, and a room gets a message every 500 s. Once in 1,000 s, a user leaves for 3 s and resumes. The clients have the timeouts of the JavaScript library. Those on SSE have none, and end for good after an error status, like an EventSource.
 
-After the steady phase, each step disturbs the users, and waits until they have returned. NAME=COMMAND runs a shell command, which finds the steady CPU use of --cgroup in $STEADY_CORES. The step with the name "cut" needs no command, and breaks half of the connections, 4,000 a second. The exit status is 1 if a message was lost without a gap.
+After the steady phase, each step disturbs the users, and waits until they have returned. NAME=COMMAND runs a shell command, which finds the steady CPU use of --cgroup in $STEADY_CORES. The steps "cut" and "storm" need no command. They break half and all of the connections, 4,000 a second. The exit status is 1 if a message was lost without a gap.
 
   pushctl bench users --test-fleet --key client-tokens.key --users 10000
   pushctl bench users --key secret --step cut --step 'upgrade=pushctl upgrade'`,
@@ -43,6 +46,9 @@ After the steady phase, each step disturbs the users, and waits until they have 
 			&cli.StringFlag{Name: "traffic", Usage: "send `PERCENT` of the usual messages", Value: "100%"},
 			&cli.BoolFlag{Name: "no-stored", Usage: "send ordinary messages in place of stored ones"},
 			&cli.DurationFlag{Name: "patience", Usage: "imitate simple clients, which give up an attempt after `TIME`, and ignore when the node says to return"},
+			&cli.StringFlag{Name: "proto", Usage: "use this `MIX` of transports, such as \"ws,sse=20%,poll=10%\"", Value: "ws"},
+			&cli.StringFlag{Name: "asleep", Usage: "let `PERCENT` of the WebSocket clients stop reading for the first 20 s of each step", Value: "0%"},
+			&cli.StringFlag{Name: "through", Usage: "connect through the proxy at `IP:PORT`, which must be on this machine"},
 			&cli.BoolFlag{Name: "tls", Usage: "connect with wss://, without verifying the certificate"},
 			&cli.StringFlag{Name: "source", Usage: "connect from `IP` and the addresses after it, one for every 11,000 users"},
 			&cli.StringSliceFlag{Name: "cgroup", Usage: "measure the CPU time and memory of the processes in the control group `DIR`; repeatable"}),
@@ -90,6 +96,17 @@ func usersOf(c *cli.Context) (Users, error) {
 		return u, app.Usagef("--traffic %s: expected a percentage from 0%% to 100,000%%", c.String("traffic"))
 	}
 	u.Traffic = percent / 100
+	if u.Swarm.Protos, err = swarm.ParseMix(c.String("proto"), push.ParseProto); err != nil {
+		return u, app.Usagef("--proto: %v", err)
+	}
+	if u.Asleep, err = quantity.Share(c.String("asleep")); err != nil {
+		return u, app.Usagef("--asleep %s: expected a percentage from 0%% to 100%%", c.String("asleep"))
+	}
+	if through := c.String("through"); through != "" {
+		if u.Swarm.Target, err = netip.ParseAddrPort(through); err != nil || !isOwnAddress(u.Swarm.Target.Addr()) {
+			return u, app.Usagef("--through %s: expected an IPv4 address of this machine, and a port", through)
+		}
+	}
 	if source := c.String("source"); source != "" {
 		if u.Swarm.Source, err = netip.ParseAddr(source); err != nil || !u.Swarm.Source.Is4() {
 			return u, app.Usagef("--source %s: expected an IPv4 address of this machine", source)
@@ -112,14 +129,20 @@ func usersOf(c *cli.Context) (Users, error) {
 	for _, text := range c.StringSlice("step") {
 		name, command, _ := strings.Cut(text, "=")
 		switch {
-		case !regexp.MustCompile(`^[\w-]+$`).MatchString(name), command == "" && text != "cut":
-			return u, app.Usagef("--step %s: expected cut or NAME=COMMAND, as in 'upgrade=pushctl upgrade'", text)
+		case !regexp.MustCompile(`^[\w-]+$`).MatchString(name), command == "" && (Step{Name: text}).cuts() == 0:
+			return u, app.Usagef("--step %s: expected cut, storm or NAME=COMMAND, as in 'upgrade=pushctl upgrade'", text)
 		case slices.Contains(taken, name):
 			return u, app.Usagef("--step %s: the run already has a phase with the name %s: choose another name", text, name)
 		}
 		taken, u.Steps = append(taken, name), append(u.Steps, Step{name, command})
 	}
 	return u, nil
+}
+
+// isOwnAddress reports whether this machine has an IPv4 address.
+func isOwnAddress(a netip.Addr) bool {
+	c, err := net.ListenUDP("udp4", &net.UDPAddr{IP: a.AsSlice()})
+	return err == nil && c.Close() == nil && !a.IsMulticast()
 }
 
 // signer returns a function that signs tokens with the key of the flags, and adds the given claims to each.
@@ -162,15 +185,12 @@ func findFleet(o *app.Options, c *cli.Context, u *Users) error {
 				claims[name] = value
 			}
 		}
-		address, secure, err := app.GateOfStats(node, stats, c.Bool("tls"))
-		if err != nil {
-			return err
+		listener, secure := u.Swarm.Target, c.Bool("tls")
+		if !c.IsSet("through") {
+			if listener, secure, err = clientListener(node, stats, secure); err != nil {
+				return err
+			}
 		}
-		resolved, err := net.ResolveTCPAddr("tcp4", address)
-		if err != nil {
-			return fmt.Errorf("node %s has no IPv4 address for clients: %w", stats.Node, err)
-		}
-		listener := netip.AddrPortFrom(resolved.AddrPort().Addr().Unmap(), resolved.AddrPort().Port())
 		switch {
 		case i > 0 && secure != (u.Swarm.TLS != nil):
 			return fmt.Errorf("only some nodes have a listener without TLS: add --tls")
@@ -183,4 +203,16 @@ func findFleet(o *app.Options, c *cli.Context, u *Users) error {
 	u.Gateway, u.Swarm.Target = fleet, fleet.Listeners[0]
 	fleet.Sign, err = signer(c, claims)
 	return err
+}
+
+func clientListener(node *pushdapi.Client, stats *pushdapi.Stats, wantTLS bool) (listener netip.AddrPort, secure bool, err error) {
+	address, secure, err := app.GateOfStats(node, stats, wantTLS)
+	if err != nil {
+		return listener, false, err
+	}
+	resolved, err := net.ResolveTCPAddr("tcp4", address)
+	if err != nil {
+		return listener, false, fmt.Errorf("node %s has no IPv4 address for clients: %w", stats.Node, err)
+	}
+	return netip.AddrPortFrom(resolved.AddrPort().Addr().Unmap(), resolved.AddrPort().Port()), secure, nil
 }

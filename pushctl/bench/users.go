@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/health"
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/units"
 	"github.com/pushfleet/pushfleet/pushctl/bench/users"
 )
@@ -26,8 +27,12 @@ type Users struct {
 	Version string
 }
 
-// Step is a disturbance. After its command, if it has one, the step "cut" breaks half of the connections.
+// Step is a disturbance. After its command, if it has one, the step "cut" breaks half of the connections, and
+// the step "storm" all of them.
 type Step struct{ Name, Command string }
+
+// cuts returns the share of the connections that the step breaks.
+func (s Step) cuts() float64 { return map[string]float64{"cut": 0.5, "storm": 1}[s.Name] }
 
 // aftermath is how long a step goes on after the last user has returned, and how long a missing message is awaited.
 const aftermath = 10 * time.Second
@@ -39,6 +44,7 @@ type usersRun struct {
 	crowd           *users.Crowd
 	servers         processMeter
 	latest, printed reading
+	worstP99        float64 // of the lines of progress in this phase, in seconds
 }
 
 // reading is the state of both sides at one moment.
@@ -119,14 +125,17 @@ func (r *usersRun) phases(ctx context.Context) bool {
 		}
 		begin = r.latest
 		r.phase = step.Name
+		r.worstP99 = 0
+		r.crowd.Sleep()
 		complete = step.Command == "" || r.runCommand(ctx, step, steadyCores)
-		if complete && step.Name == "cut" {
-			r.pass(ctx, r.crowd.Cut(0.5))
+		if complete && step.cuts() > 0 {
+			r.pass(ctx, r.crowd.Cut(step.cuts()))
 		}
 		complete = complete && r.awaitUsers(ctx, r.Wait)
 		r.report.figure(r.phase+"_recovery", r.latest.at.Sub(begin.at).Seconds(), "s", Lower)
 		r.pass(ctx, aftermath)
 		r.describe(begin, steadyCores)
+		r.describeReturns(begin)
 		if !complete {
 			return false
 		}
@@ -269,8 +278,27 @@ func (r *usersRun) printProgress() {
 	r.printed = now
 	seconds := now.at.Sub(before.at).Seconds()
 	now.Latency.Since(&before.Latency)
+	r.worstP99 = max(r.worstP99, quantiles(&now.Latency).P99)
 	r.out.linef("%s  %s  %s users  %s logins/s  %s messages/s  p99 %s", runSeconds(now.at.Sub(r.begin)), r.phase, units.Count(now.Connected),
 		whole(float64(now.Logins-before.Logins)/seconds), whole(float64(now.Received-before.Received)/seconds), span(quantiles(&now.Latency).P99))
+}
+
+// describeReturns adds the worst p99 in any 5 s of a step, and how the clients of each transport have fared.
+func (r *usersRun) describeReturns(begin reading) {
+	end := r.latest
+	r.report.figure(r.phase+"_worst_p99", r.worstP99, "s", Lower)
+	r.report.figure(r.phase+"_ended", float64(end.Ended-begin.Ended), "1", Lower)
+	text := fmt.Sprintf("%-8s worst p99 %s, %s ended for good", r.phase, span(r.worstP99), units.Plural(end.Ended-begin.Ended, "client"))
+	for proto := push.ProtoWS; proto < push.ProtoCount; proto++ {
+		waits := &end.Waits[proto]
+		waits.Since(&begin.Waits[proto])
+		if waits.Count() > 0 {
+			mean := waits.Mean() / float64(time.Second)
+			r.report.figure(r.phase+"_wait_"+proto.String(), mean, "s", Lower)
+			text += fmt.Sprintf(", %s back after %s on average", proto, span(mean))
+		}
+	}
+	r.out.linef("%s", text)
 }
 
 // describe adds the figures of the phase that has ended, and returns its use of CPU in cores. The CPU time of a login

@@ -38,10 +38,17 @@ func TestUsersOnARealNode(t *testing.T) {
 		return r
 	}
 	run(app.ExitUsage, "add --key")
-	run(app.ExitUsage, "expected cut or NAME=COMMAND", "--key", secret, "--step", "kill")
+	run(app.ExitUsage, "expected cut, storm or NAME=COMMAND", "--key", secret, "--step", "kill")
+	run(app.ExitUsage, "an IPv4 address of this machine", "--key", secret, "--through", "push.example:80")
 	run(app.ExitFailed, "the nodes refuse the users: signature", "--key", other)
 
-	r := run(0, "", "--key", secret, "--for", "1s", "--traffic", "2000%", "--step", "start=sleep 3 &", "--step", "cut")
+	r := run(0, "", "--key", secret, "--for", "1s", "--traffic", "2000%", "--step", "start=sleep 3 &", "--step", "cut",
+		"--proto", "ws,sse=25%,poll=25%", "--asleep", "5%")
+	for _, transport := range []string{"ws", "sse", "poll"} {
+		if wait, _ := r.Get("cut_wait_" + transport); wait <= 0 {
+			t.Errorf("no client on %s has returned", transport)
+		}
+	}
 	deliveries, _ := r.Get("deliveries")
 	returned, _ := r.Get("cut_logins")
 	if deliveries < 200 || returned < 70 || node.Stats().Inbox.Stored == 0 {

@@ -8,6 +8,8 @@ and pushctl, or "centrifugo", which needs centrifugo and redis-server on the PAT
 
   scripts/bench/users.py                                    90,000 users for ten minutes
   scripts/bench/users.py --tls --users 30000 --for 2m
+  scripts/bench/users.py --mixed --tls --users 9000 --for 30s --steps drain,stop --proxy haproxy
+  scripts/bench/users.py --users 30000 --for 10s --steps storm    all users return at once, without a CPU quota
   scripts/bench/users.py --no-stored --rounds 3 bin /tmp/old centrifugo
   scripts/bench/users.py --users 300000 --traffic 33% --heartbeat 120 --steps upgrade,drain,kill
   scripts/bench/users.py --overload                         logins at ten times the rate that the nodes can serve
@@ -16,6 +18,7 @@ import argparse
 import json
 import os
 import re
+import signal
 import statistics
 import subprocess
 import sys
@@ -35,6 +38,9 @@ from prepare import isolate
 
 NET, SOURCES = "10.77.0.", "10.78.0.0/16"
 OVERLOAD_CORES = 0.12  # of each node, so that the clients can offer ten times its peak
+STEPS = "upgrade", "drain", "stop", "kill", "storm", "cut"
+MIXED = ["--proto", "ws,sse=20%,poll=10%", "--asleep", "5%"]
+PROXY = NET + "254:8443"
 Figures = dict[str, float]
 
 
@@ -98,12 +104,36 @@ class Host:
             subprocess.Popen([*inside(group), *self.enter, *map(str, command)], stdout=log, stderr=log)
 
 
+def start_proxy(options: argparse.Namespace, hosts: list[Host], folder: Path, cleanup: ExitStack) -> None:
+    """Runs the configuration of docs/guides/load.md or examples/nginx.conf, with other addresses and higher limits."""
+    config = folder / "proxy.conf"
+    if options.proxy == "haproxy":
+        (folder / "pair.pem").write_text((folder / "cert.pem").read_text() + (folder / "key.pem").read_text())
+        rules = (root / "docs/guides/load.md").read_text().split("    bind :80\n")[1].split("    server ")[0]
+        config.write_text(f"global\n    maxconn {descriptors() // 2 - 100}\nlisten push\n    bind {PROXY}" + f" ssl crt {folder}/pair.pem" * options.tls + "\n" + rules
+                          + "".join(f"    server {host.name} {host.address}:7400 check port 7404\n" for host in hosts))
+        command = ["haproxy", "-db", "-f", str(config)]
+    else:
+        site = (root / "examples/nginx.conf").read_text().replace("listen 443 ssl http2;", f"listen {PROXY} backlog=4096" + " ssl" * options.tls + ";")
+        site = site.replace("/etc/nginx/shop.pem", f"{folder}/cert.pem").replace("/etc/nginx/shop.key", f"{folder}/key.pem").replace("127.0.0.1:7400", "nodes")
+        config.write_text(f"daemon off; pid pid; worker_processes {2 + 4 * options.users // descriptors()}; events {{ worker_connections {descriptors() - 100}; }}\n"
+                          "http { access_log off; ssl_protocols TLSv1.3;" + "".join(f"{kind}_temp_path .;" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+                          + "upstream nodes {" + "".join(f"server {host.address}:7400;" for host in hosts) + "}\n" + site + "}")
+        command = [str(root / ".tools/servers/usr/sbin/nginx"), "-p", str(folder), "-e", "error.log", "-c", str(config)]
+    group = Group("proxy")
+    cleanup.callback(group.remove)
+    cleanup.callback(kill, group)
+    group.share_equally()
+    subprocess.Popen([*inside(group), *command], stdout=sys.stderr)
+    wait(options.proxy, lambda: PROXY in run("ss", "-ltn"))
+
+
 class Pushfleet:
     def __init__(self, options: argparse.Namespace, programs: Path, folder: Path, cleanup: ExitStack) -> None:
         self.programs, self.hosts = programs, [Host(n, folder, cleanup) for n in (1, 2, 3)]
         self.measured = [host.group for host in self.hosts]
         self.environment = dict(os.environ, HOME=str(folder), XDG_CONFIG_HOME=str(folder))
-        self.bench = [root / "bin/pushctl", "bench", "users", "--test-fleet"]
+        self.bench: list[object] = [root / "bin/pushctl", "bench", "users", "--test-fleet"]
         # After a failure, two nodes hold all users.
         self.flags = ["--unshare-files", "--loops", 1 + options.users // 2 // (descriptors() - 2000)] if options.users // 2 > descriptors() - 2000 else []
         tokens: list[str] = []
@@ -115,7 +145,12 @@ class Pushfleet:
             self.start(host)
             wait(host.name, lambda name=host.name: name in self.pushctl("nodes"))  # type: ignore[misc]
         wait("three replicas", lambda: len(re.findall(r'"in_sync": ?true', self.pushctl("stats", "-o", "json"))) >= 3)
-        if options.tls:
+        if options.mixed:
+            self.bench += MIXED
+        if options.proxy:
+            start_proxy(options, self.hosts, folder, cleanup)
+            self.bench += ["--through", PROXY]
+        elif options.tls:
             self.pushctl("config", "set", "certificates", folder / "cert.pem", folder / "key.pem", "--plan", "all", "--soak", "0s")
             self.pushctl("config", "set", "settings", "-", "--merge", "--plan", "all", "--soak", "0s", input='listen_tls = [":443"]')
         if options.heartbeat:
@@ -158,7 +193,7 @@ class Centrifugo:
         for host in self.hosts:
             wait("Centrifugo", lambda host=host: ":8000" in run(*host.enter, "ss", "-ltn"))  # type: ignore[misc]
         self.environment = dict(os.environ, PUSHCTL_BENCH_PEERS="1", CENTRIFUGO_NODES=" ".join(host.address + ":8000" for host in self.hosts))
-        self.bench = [root / "bin/bench.test", "bench", "users", "--no-stored"]
+        self.bench: list[object] = [root / "bin/bench.test", "bench", "users", "--no-stored"]
 
     def start(self, host: Host) -> None:
         host.start(host.group, "centrifugo", "-c", self.config)
@@ -173,6 +208,7 @@ class Steps:
 
     def __init__(self, servers: Pushfleet | Centrifugo, folder: Path) -> None:
         self.servers, self.pipe, self.steady_cores = servers, folder / "step", 0.0
+        self.figures: Figures = {}
         os.mkfifo(self.pipe)
         threading.Thread(target=self.serve, daemon=True).start()
 
@@ -200,6 +236,20 @@ class Steps:
         for host in self.servers.hosts:
             host.group.limit(quota)
 
+    def storm(self) -> None:
+        """The clients make the storm."""
+
+    def stop(self) -> None:
+        """Stops another node than the one that a drain empties."""
+        host, began = self.servers.hosts[2], time.monotonic()
+        for pid in pids(host.group):
+            os.kill(pid, signal.SIGTERM)
+        while pids(host.group) and time.monotonic() < began + 60:
+            time.sleep(0.05)
+        self.figures["stop_took"] = time.monotonic() - began
+        kill(host.group)
+        self.servers.start(host)
+
     def kill(self) -> None:
         host = self.servers.hosts[1]
         kill(host.group)
@@ -218,8 +268,8 @@ def measure(options: argparse.Namespace, server: str, report: Path, flags: list[
             time.sleep(5)  # for the work that follows a start
             for host in servers.hosts:
                 host.group.limit(cores)
-        steps = [] if cores else Steps(servers, folder).flags(options.steps)
-        command = [*servers.bench, "--key", folder / "key.pem", "--source", "10.78.0.1", "--report", report, *steps, *flags]
+        steps = Steps(servers, folder)
+        command = [*servers.bench, "--key", folder / "key.pem", "--source", "10.78.0.1", "--report", report, *steps.flags([] if cores else options.steps), *flags]
         command += [flag for group in servers.measured for flag in ("--cgroup", group.cpu)]
         command += ["--tls"] * options.tls + ["--no-stored"] * options.no_stored
         report.with_suffix(".json").unlink(missing_ok=True)
@@ -229,7 +279,7 @@ def measure(options: argparse.Namespace, server: str, report: Path, flags: list[
             (report.parent / f"{report.name}-{host.name}.log").write_bytes((host.folder / "log").read_bytes())
     result = json.loads(report.with_suffix(".json").read_text())
     logins = [sample.get("logins", 0) for sample in result["samples"] if sample["phase"] == "arrive"]
-    return {"failed": status, "settled_rate": statistics.mean(logins[len(logins) // 2:])} | {figure["name"]: figure["value"] for figure in result["figures"]}
+    return {"failed": status, "settled_rate": statistics.mean(logins[len(logins) // 2:])} | {figure["name"]: figure["value"] for figure in result["figures"]} | steps.figures
 
 
 def overload(options: argparse.Namespace, server: str, report: Path) -> Figures:
@@ -248,9 +298,11 @@ def overload(options: argparse.Namespace, server: str, report: Path) -> Figures:
 
 ROWS = [("Memory per user, B", "memory_per_user", 1), ("CPU per login at the start, ms", "arrive_cpu_per_login", 1e3),
         ("Cores in the steady state", "steady_cores", 1), ("p99 in the steady state, ms", "steady_latency_p99", 1e3)]
-ROWS += [(f"{step}: {title}", f"{step}_{name}", scale) for step in ("upgrade", "drain", "kill", "cut") for title, name, scale in [
+ROWS += [(f"{step}: {title}", f"{step}_{name}", scale) for step in STEPS for title, name, scale in [
     ("all back after, s", "recovery", 1), ("CPU per login, ms", "cpu_per_login", 1e3), ("p99 of connected users, ms", "latency_p99", 1e3),
-    ("attempts", "attempts", 1), ("timeouts", "timeouts", 1), ("gaps", "gaps", 1), ("memory afterwards, MB", "memory", 1e-6)]]
+    ("their worst p99 in 5 s, ms", "worst_p99", 1e3), ("ended for good", "ended", 1), ("the node ended after, s", "took", 1),
+    *[(f"mean wait on {transport}, s", f"wait_{transport}", 1) for transport in ("ws", "sse", "poll")],
+    ("attempts", "attempts", 1), ("refusals", "refusals", 1), ("timeouts", "timeouts", 1), ("gaps", "gaps", 1), ("memory afterwards, MB", "memory", 1e-6)]]
 ROWS += [("Deliveries", "deliveries", 1), ("Missed with a gap", "lost_with_gap", 1), ("Lost without a gap", "lost_without_gap", 1),
          ("Stored messages lost", "lost_stored", 1), ("Peak of logins/s", "peak", 1),
          ("At 10×, % of the peak", "overload_library", 100), ("The same, with a fixed timeout of 5 s", "overload_simple", 100)]
@@ -272,15 +324,19 @@ def main() -> None:
     p.add_argument("--ramp", default="1500/s", help="the rate at which users arrive (1500/s)")
     p.add_argument("--traffic", default="100%", help="the share of the usual messages to send")
     p.add_argument("--heartbeat", type=int, help="the seconds between heartbeats, in place of the default")
-    p.add_argument("--steps", type=lambda text: [name for name in text.split(",") if name], default=["kill", "cut"], help="of upgrade, drain, kill and cut (kill,cut)")
-    p.add_argument("--tls", action="store_true", help="let the nodes terminate TLS")
+    p.add_argument("--steps", type=lambda text: [name for name in text.split(",") if name], default=["kill", "cut"], help=f"of {', '.join(STEPS)} (kill,cut)")
+    p.add_argument("--mixed", action="store_true", help="give 20 %% of the users an EventSource and 10 %% long polls, and let 5 %% of the others sleep in each step")
+    p.add_argument("--proxy", choices=["haproxy", "nginx"], help="connect through this proxy; HAProxy needs two descriptors for each user")
+    p.add_argument("--tls", action="store_true", help="let the nodes or the proxy terminate TLS")
     p.add_argument("--no-stored", action="store_true", help="send no stored messages, which Centrifugo lacks")
     p.add_argument("--overload", action="store_true", help=f"measure only logins, with {OVERLOAD_CORES} cores for each node")
     p.add_argument("--rounds", type=int, default=1)
     p.add_argument("--out", type=Path, default=root / "dist/users")
     options = p.parse_args()
-    if unknown := set(options.steps) - {"upgrade", "drain", "kill", "cut"}:
+    if unknown := set(options.steps) - set(STEPS):
         p.error("unknown step: " + ", ".join(unknown))
+    if "centrifugo" in options.servers and (options.mixed or options.proxy):
+        p.error("--mixed and --proxy work only with pushfleet")
     isolate()
     for name in "GOGC", "GOMEMLIMIT", "GOMAXPROCS":  # the servers run at their defaults
         os.environ.pop(name, None)

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/backoff"
+	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/swarm"
 )
 
 // The clients keep the timeouts and pauses of the JavaScript library.
@@ -27,6 +29,8 @@ const (
 	connected
 	leaving // of its own accord
 	away
+	asleep // connected, but not reading
+	ended  // for good
 )
 
 type client struct {
@@ -38,6 +42,7 @@ type client struct {
 	cut     bool          // its timer breaks the connection
 	first   []byte        // the frame to send when the WebSocket is open
 	since   time.Duration // of the present connection
+	lostAt  time.Duration // when the last connection broke; 0 if the client has not lost one
 	advice  time.Duration
 	failure string // of the present attempt
 }
@@ -72,8 +77,10 @@ func (c *Crowd) enter(user int, next state, atMost time.Duration) {
 			c.totals.Missing += int64(by)
 		case waiting:
 			c.totals.Missing += int64(by)
-		case connected:
+		case connected, asleep:
 			c.totals.Connected += int64(by)
+		case ended:
+			c.totals.Ended += int64(by)
 		}
 	}
 	count(-1)
@@ -114,6 +121,8 @@ func (c *Crowd) expire(user int) {
 	case u.state == loggingIn:
 		u.failure = cmp.Or(u.failure, timedOut)
 		c.hangUp(user, false)
+	case u.state == asleep:
+		c.wake(user)
 	case u.state == connected && u.cut:
 		c.hangUp(user, false)
 	case u.state == connected && !c.quiet:
@@ -137,7 +146,7 @@ func (c *Crowd) attempt(user int) {
 	request, first := c.options.Gateway.Login(u.node, &u.Session)
 	u.first = first
 	c.totals.Attempts++
-	c.enter(user, loggingIn, cmp.Or(c.options.Patience, attemptTimeout+backoffAfter(u.tries)))
+	c.enter(user, loggingIn, c.timeout(u))
 	_ = c.swarm.Dial(user, request) // as for hangUp
 }
 
@@ -175,7 +184,11 @@ func (c *Crowd) read(user int, frame []byte) {
 		u.since, u.cut = now, false
 		c.accounts[user].since = cmp.Or(c.accounts[user].since, now)
 		c.totals.Logins++
-		c.enter(user, connected, time.Duration(c.rng.ExpFloat64()*float64(leaveEvery)))
+		if u.lostAt != 0 {
+			c.totals.Waits[u.Proto].Record(int64(now - u.lostAt))
+			u.lostAt = 0
+		}
+		c.stay(user)
 	}
 	if event.Gap {
 		c.accounts[user].gaps = append(c.accounts[user].gaps, now)
@@ -184,6 +197,11 @@ func (c *Crowd) read(user int, frame []byte) {
 	for _, payload := range event.Messages {
 		c.count(user, payload, now)
 	}
+}
+
+// stay keeps a client connected until its user leaves.
+func (c *Crowd) stay(user int) {
+	c.enter(user, connected, time.Duration(c.rng.ExpFloat64()*float64(leaveEvery)))
 }
 
 func (c *Crowd) count(user int, payload Payload, now time.Duration) {
@@ -219,7 +237,18 @@ func (c *Crowd) ended(user int, reason string) {
 		u.tries = 0
 		c.enter(user, away, awayFor)
 		return
-	case u.state == connected:
+	case u.state == connected && reason == swarm.PollDone && !u.cut: // the server has not kept the connection
+		u.node = c.pickNode()
+		request, _ := c.options.Gateway.Login(u.node, &u.Session)
+		_ = c.swarm.Dial(user, request) // as for hangUp
+		return
+	case u.Proto == push.ProtoSSE && endsEventSource(reason):
+		c.totals.Failures[reason]++
+		c.accounts[user].since = 0 // nothing is owed to it
+		c.enter(user, ended, 0)
+		return
+	case u.state == connected, u.state == asleep:
+		u.lostAt = c.now()
 		steady := c.now()-u.since > steadyAfter
 		if steady {
 			u.tries = 0
@@ -236,6 +265,9 @@ func (c *Crowd) ended(user int, reason string) {
 		fallthrough
 	default:
 		c.totals.Failures[cmp.Or(u.failure, reason)]++
+	}
+	if u.Proto == push.ProtoSSE {
+		u.advice = cmp.Or(u.advice, eventSourceRetry)
 	}
 	if u.advice == 0 {
 		u.tries++

@@ -10,13 +10,14 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/hist"
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/swarm"
 )
 
 // Options describe a crowd.
 type Options struct {
 	Gateway Gateway
-	Swarm   swarm.Options // Conns is the number of users
+	Swarm   swarm.Options // Conns is the number of users, and Protos their transports
 	// Ramp is the number of users who arrive each second. With 0, one arrives whenever fewer than rushWidth are logging in.
 	Ramp float64
 	// Traffic multiplies the rates of messages.
@@ -25,14 +26,18 @@ type Options struct {
 	Stored bool
 	// Patience, if set, makes the clients give up an attempt after this time, and ignore the servers' advice.
 	Patience time.Duration
+	// Asleep is the share of the WebSocket clients that Sleep affects.
+	Asleep float64
 }
 
 const rushWidth = 100
 
-// Totals count from the start of the run, except for Connected and Missing.
+// Totals count from the start of the run, except for Connected and Missing. Connected includes the sleeping clients.
 type Totals struct {
 	Connected int64
-	Missing   int64 // users who want to be connected, or have yet to arrive
+	Missing   int64                     // users who want to be connected, or have yet to arrive
+	Ended     int64                     // EventSources that an error status has ended for good
+	Waits     [push.ProtoCount]hist.Log // from the loss of a connection to the next hello
 
 	Attempts, Logins, Timeouts, Refusals int64
 	Rejections                           int64            // the refusals that are not for lack of time
@@ -69,7 +74,7 @@ type Crowd struct {
 func New(o Options) (*Crowd, error) {
 	c := &Crowd{options: o, rng: rand.New(rand.NewPCG(1, 2)), ready: make([]bool, o.Gateway.Nodes())}
 	o.Swarm.Manual, o.Swarm.HandshakesMax, o.Swarm.HandshakeTimeout = true, o.Swarm.Conns, time.Hour // the clients have their own
-	o.Swarm.Hooks = swarm.Hooks{Open: c.opened, Message: c.read, Closed: c.ended, Failed: c.ended}
+	o.Swarm.Hooks = swarm.Hooks{Open: c.opened, Message: c.read, Closed: c.ended, Failed: c.ended, Retry: c.advised, NextPoll: c.nextPoll}
 	var err error
 	c.swarm, err = swarm.New(o.Swarm)
 	if errors.Is(err, swarm.ErrNeedsUnshare) {
@@ -82,6 +87,9 @@ func New(o Options) (*Crowd, error) {
 	prefix := "bench-" + strconv.FormatUint(rand.Uint64N(36*36*36*36), 36) + "-"
 	c.ledger = newLedger(newPopulation(prefix, o.Swarm.Conns, c.rng))
 	c.clients = make([]client, o.Swarm.Conns)
+	for user := range c.clients {
+		c.clients[user].Proto = swarm.Transport(o.Swarm.Protos, user)
+	}
 	c.totals = Totals{Missing: int64(o.Swarm.Conns), Failures: map[string]int64{}, PublishFailures: map[string]int64{}}
 	for node := range c.ready {
 		c.ready[node] = true
@@ -172,11 +180,16 @@ func (c *Crowd) Cut(share float64) (takes time.Duration) {
 	return takes
 }
 
-// Quiet stops the back end, and the users who would leave.
+// Quiet stops the back end, and the users who would leave. It wakes the sleeping clients.
 func (c *Crowd) Quiet() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.quiet = true
+	for user := range c.clients {
+		if c.clients[user].state == asleep {
+			c.wake(user)
+		}
+	}
 }
 
 // Audit checks all messages so far.

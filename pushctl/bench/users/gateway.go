@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/internal/swarm"
 )
 
@@ -41,6 +42,7 @@ type Payload struct {
 
 // Session is what a client keeps between its connections.
 type Session struct {
+	Proto     push.Proto
 	Token     string
 	Position  string
 	Positions []GroupPosition

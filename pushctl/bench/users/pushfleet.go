@@ -15,7 +15,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/swarm"
 )
 
-// Fleet is the Gateway of pushd nodes. Its clients send the same request as the JavaScript library.
+// Fleet is the Gateway of pushd nodes. On every transport, its clients send the same query as the JavaScript library.
 type Fleet struct {
 	APIs      []*pushdapi.Client
 	Listeners []netip.AddrPort // of the same nodes
@@ -76,7 +76,7 @@ func (f *Fleet) Login(node int, s *Session) (swarm.Request, []byte) {
 			query += "&gpos=" + url.QueryEscape(p.Group+"@"+p.Position)
 		}
 	}
-	return swarm.Request{Target: f.Listeners[node], Proto: push.ProtoWS, Token: s.Token, Query: query, Browser: true}, nil
+	return swarm.Request{Target: f.Listeners[node], Proto: s.Proto, Token: s.Token, Query: query, Browser: true}, nil
 }
 
 // Read implements Gateway.
@@ -108,5 +108,8 @@ func (f *Fleet) Read(s *Session, text []byte) (e Event) {
 
 // Ack implements Gateway.
 func (f *Fleet) Ack(s *Session) []byte {
+	if s.Proto != push.ProtoWS { // the next request acknowledges
+		return nil
+	}
 	return fmt.Appendf(nil, `{"type":"ack","pos":%q}`, s.Position)
 }
