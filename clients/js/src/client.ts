@@ -241,7 +241,7 @@ export class Client implements Connection {
       this.#end({ reason: this.#options.token ? "no token" : "no cookie" });
       return false;
     }
-    if (token.startsWith("<")) throw new Error("the token function returned HTML: check the token endpoint");
+    if (token.startsWith("<")) throw new Error("the token function returned HTML, not a token");
     const subject = subjectOf(token);
     this.#subject ??= subject;
     if (subject && subject !== this.#subject) {

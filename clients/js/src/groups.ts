@@ -147,7 +147,7 @@ export class Groups {
         group.received = "";
       }
       if (joined) this.#settle(group, {});
-      else if (joined === 0 && group.offered) this.#settle(group, { code: "group", reason, message: `the node refused the group (${reason}); see onError for the cause` });
+      else if (joined === 0 && group.offered) this.#settle(group, { code: "group", reason, message: `the node refused the group (${reason}); see onError` });
       else if (!this.#rooms.needsToken?.(group.name)) joins.push(this.#join(group));
       else { // a subscription token can take any time, so this group gets a gap of its own
         together.delete(group);
