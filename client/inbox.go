@@ -25,9 +25,6 @@ func (c *Client) add(l *line, f frame) {
 		l.end(ErrUserChanged)
 		return
 	}
-	if f.StoreSeq == 0 && f.Group != "" { // older nodes send only the position
-		f.StoreSeq = groupsSeq(f.Pos)
-	}
 	c.newest = cmp.Or(f.Pos, c.newest)
 	if c.hideOwn(&f); c.address(&f) {
 		c.enqueue(f)

@@ -57,7 +57,7 @@ type frame struct {
 	Append  bool            `json:"append"`
 	Crowded bool            `json:"crowded"`
 
-	Subscribed []int `json:"subscribed"` // 1 for each group of the request that was joined; nil from release 0.2.0
+	Subscribed []int `json:"subscribed"` // 1 for each group of the request that was joined
 	AllGPos    bool  `json:"all_gpos"`   // the node has accepted the parameter gpos
 
 	list  *Members // of its group after the frame, if the frame changes it

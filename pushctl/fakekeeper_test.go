@@ -141,7 +141,7 @@ func (k *fakeKeeper) handler() http.Handler {
 	on("POST /v1/rollouts/{id}/{verb}", k.moveRollout)
 	on("GET /v1/nodes", func(*http.Request) (any, *keeperapi.Error) { return k.nodes(), nil })
 	on("GET /v1/stopped", func(*http.Request) (any, *keeperapi.Error) {
-		return []keeperapi.StoppedNode{{ID: "gw-4", Version: "0.1.0", At: before(2 * time.Hour)}}, nil
+		return []keeperapi.StoppedNode{{ID: "gw-4", Version: "1.1.0", At: before(2 * time.Hour)}}, nil
 	})
 	on("GET /v1/nodes/{id}/knobs", k.held)
 	on("DELETE /v1/nodes/{id}", func(r *http.Request) (any, *keeperapi.Error) {
@@ -224,7 +224,7 @@ func (k *fakeKeeper) body(r *http.Request, into any) *keeperapi.Error {
 }
 
 func (k *fakeKeeper) status() *keeperapi.Status {
-	s := &keeperapi.Status{ID: "k1", Cluster: "prod", Version: "0.1.0", Role: "leader", LeaderID: "k1", LeaderAPI: "10.0.0.1:7410", Term: 4,
+	s := &keeperapi.Status{ID: "k1", Cluster: "prod", Version: "1.1.0", Role: "leader", LeaderID: "k1", LeaderAPI: "10.0.0.1:7410", Term: 4,
 		Revision: k.rev, ValuesRevision: k.rev, LogIndex: 90_211, Committed: 90_211, SnapshotIndex: 81_920, LogKind: "wal", Sessions: 2, Watchers: 1,
 		NowMS: keeperapi.TimeOf(fakeTime()), UptimeMS: 273_600_000, Nodes: keeperapi.Counts{Total: 3, Alive: 2, Dead: 1, Current: 1, Behind: 1}}
 	s.Members = []keeperapi.Member{
@@ -399,7 +399,7 @@ func (k *fakeKeeper) freeze(r *http.Request) (any, *keeperapi.Error) {
 func (k *fakeKeeper) nodes() []keeperapi.NodeInfo {
 	load := map[string]float64{"conns": 48210, "published.10s": 11980, "queued": 1204, "drops.10s": 3, "cpu": 38}
 	node := func(id, app string, applied uint64) keeperapi.NodeInfo {
-		return keeperapi.NodeInfo{Node: keeperapi.Node{ID: id, Epoch: "e1", Address: "10.0.1." + id[3:] + ":7401", Version: "0.1.0",
+		return keeperapi.NodeInfo{Node: keeperapi.Node{ID: id, Epoch: "e1", Address: "10.0.1." + id[3:] + ":7401", Version: "1.1.0",
 			Labels: map[string]string{"app": app, "zone": "a"}, Schema: "0123456789abcdef0123456789abcdef", Health: "serving", Load: load,
 			Knobs: keeperapi.Ack{Offered: 418, Applied: applied}, Joined: before(76 * time.Hour), Seen: before(time.Second)}, Connected: true, Current: applied == 418}
 	}

@@ -81,7 +81,7 @@ func (n *fakeNode) handler() http.Handler {
 	mux.HandleFunc("GET /v1/knobs/{name}", n.knob)
 	mux.HandleFunc("PUT /v1/knobs/{name}", n.setKnob)
 	mux.HandleFunc("GET /v1/version", func(w http.ResponseWriter, _ *http.Request) {
-		apptest.Answer(w, pushdapi.Version{Version: "0.1.0", Go: "go1.26", Node: n.name, Commit: "0123456789abcdef0123"})
+		apptest.Answer(w, pushdapi.Version{Version: "1.1.0", Go: "go1.26", Node: n.name, Commit: "0123456789abcdef0123"})
 	})
 	var askedOnce atomic.Bool
 	mux.HandleFunc("DELETE /v1/users/{u}/sessions", func(w http.ResponseWriter, r *http.Request) {
@@ -123,7 +123,7 @@ func (n *fakeNode) handler() http.Handler {
 }
 
 func (n *fakeNode) stats() *pushdapi.Stats {
-	s := &pushdapi.Stats{Node: n.name, Version: "0.1.0", At: fakeTime(), UptimeSeconds: 273600, State: "serving",
+	s := &pushdapi.Stats{Node: n.name, Version: "1.1.0", At: fakeTime(), UptimeSeconds: 273600, State: "serving",
 		KnobRevision: n.rev, Users: 48190, Groups: 120,
 		Published: pushdapi.Windows{S1: 12410, S10: 11980, S100: 12050},
 		Delivered: pushdapi.Windows{S1: 12398, S10: 11977, S100: 12049},

@@ -11,7 +11,6 @@ import (
 	"os"
 	"os/signal"
 	"runtime"
-	"strings"
 	"syscall"
 
 	"github.com/pushfleet/pushfleet/internal/build"
@@ -37,8 +36,8 @@ func run(args []string) int {
 		return handover.Supervise()
 	}
 	daemon.HonourCoreLimit()
-	if len(args) >= 3 && args[0] == "extract-replica" {
-		return extractReplica(args[1], args[2], strings.Join(args[3:], "")) // pushctl 0.4.0 passes no name
+	if len(args) == 4 && args[0] == "extract-replica" {
+		return extractReplica(args[1], args[2], args[3])
 	}
 	if len(args) == 2 && args[0] == "export-store" {
 		return exportStore(args[1])

@@ -17,7 +17,7 @@ type lineResult struct {
 }
 
 const mismatchText = "the node's results belong to other messages, so a proxy has changed the request, and the message may have arrived damaged: " +
-	"upgrade the nodes to a release after 0.5.0"
+	"make the proxy pass request bodies on unchanged"
 
 // answers reads the result of each message. It returns an error if some messages must be sent again.
 //

@@ -70,7 +70,7 @@ func parse(text string, read limitReader) (*Expr, error) {
 // String returns the text that was parsed.
 func (e *Expr) String() string { return strings.TrimSpace(e.text) }
 
-// Portable returns the text with every limit in a spelling that nodes of earlier releases accept.
+// Portable returns the text with every limit in a spelling that has only one reading.
 func (e *Expr) Portable() string {
 	var b strings.Builder
 	done := 0

@@ -13,11 +13,7 @@ func renewalFailing(v *View) (all []Finding) {
 		if s == nil || s.Error == "" {
 			continue
 		}
-		names := s.Names
-		if len(names) == 0 { // release 0.4.0 has one certificate for all names
-			names = []keeperapi.DomainStatus{{Name: Names(s.Domains), Expires: s.Expires, Error: s.Error}}
-		}
-		for _, n := range names {
+		for _, n := range s.Names {
 			if n.Error != "" {
 				all = append(all, finding(renewalFailure(n), k.Status.LeaderID))
 			}

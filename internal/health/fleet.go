@@ -8,7 +8,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/timeline"
@@ -148,8 +147,8 @@ func findings(v *View) []Finding {
 	assessed := v.assessed() != nil
 	for _, s := range slices.Concat(v.answered(), v.relayed(), v.listedAsDead()) {
 		for _, p := range Problems(s) {
-			// A node repeats the fleet's incidents, unless it is of an earlier release.
-			if r := ruleOf(rules, p.Code); r != nil && r.OfImpact() && assessed && (s.Impact != nil || s.Version == "") {
+			// A node repeats the fleet's incidents.
+			if r := ruleOf(rules, p.Code); r != nil && r.OfImpact() && assessed {
 				continue
 			}
 			if p.Code == "link_down" && v.missesOnlyGateways(s) {
@@ -400,10 +399,6 @@ func differences(v *View) (all []Difference) {
 	for _, s := range nodes {
 		maps.Copy(names, s.Settings)
 	}
-	if byVersion, _ := versions(v); len(byVersion) > 1 {
-		delete(names, pushdapi.SettingTLS)
-	}
-	delete(names, "--knob inbox.cache_bytes_max") // depends on the machine, but nodes up to release 0.7.0 report it
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		d := Difference{name, map[string][]string{}}
 		for _, s := range nodes {
@@ -439,7 +434,7 @@ func settingsDiffer(v *View) []Finding {
 	return []Finding{finding(fmt.Sprintf("start settings differ from those of other nodes (%s), so behavior depends on which node a client reaches", Names(settings)), slices.Compact(odd)...)}
 }
 
-// versions returns the nodes by version, and a description such as "0.3.0 on 11, 0.2.0 on 1".
+// versions returns the nodes by version, and a description such as "1.1.0 on 11, 1.0.0 on 1".
 func versions(v *View) (nodes map[string][]string, text string) {
 	nodes = map[string][]string{}
 	for _, s := range v.answered() {
@@ -458,18 +453,11 @@ func sinceLastStart(v *View) time.Duration {
 	return time.Duration(age(slices.MinFunc(v.answered(), func(a, b *pushdapi.Stats) int { return cmp.Compare(age(a), age(b)) })) * 1e9)
 }
 
-// mixedVersions stays silent while an upgrade makes progress, unless the versions cannot link.
+// mixedVersions stays silent while an upgrade makes progress.
 func mixedVersions(v *View) []Finding {
 	nodes, text := versions(v)
 	if len(nodes) < 2 {
 		return nil
-	}
-	for a := range nodes {
-		for b := range nodes {
-			if !build.CanLink(a, b) {
-				return []Finding{finding("these versions cannot exchange messages (" + text + "): switch all nodes to release 0.3.0 first")}
-			}
-		}
 	}
 	idle := sinceLastStart(v)
 	if idle <= MixedMax {

@@ -105,16 +105,12 @@ func TestFleetRules(t *testing.T) {
 	})
 
 	f("warning renewal_failing[k2]", "push.test: port closed", func(v *View) {
-		v.Keepers[0].Status.ACME = &keeperapi.ACMEStatus{Domains: []string{"push.test"}, Error: "port closed"}
+		v.Keepers[0].Status.ACME = &keeperapi.ACMEStatus{Names: []keeperapi.DomainStatus{{Name: "push.test", Error: "port closed"}}, Error: "port closed"}
 	})
 	f("warning settings_differ[gw-2]", "--listen-tls", func(v *View) { v.Nodes[1].Stats.Settings[pushdapi.SettingTLS] = "on" })
 	f("warning settings_differ[gw-3]", "--events-url", func(v *View) { v.Nodes[2].Stats.Settings["--events-url"] = "https://shop" })
 	f("warning settings_differ[gw-1]", "--auth", func(v *View) { delete(v.Nodes[0].Stats.Settings, "--auth") })
 	f("ok", "", func(v *View) { v.Nodes[0].Stats.Settings = nil })
-	f("ok", "", func(v *View) { v.Nodes[0].Stats.Settings["--knob inbox.cache_bytes_max"] = "32MiB" })
-	f("warning mixed_versions[]", "release 0.3.0 first", func(v *View) {
-		v.Nodes[0].Stats.Version, v.Nodes[1].Stats.Version, v.Nodes[1].Stats.ProcessSeconds = "0.2.0-dev", "v0.4.0", 60
-	})
 	f("critical second_fleet[]", "gw-9 (10.0.0.9)", func(v *View) { v.Keepers[1].Status.FormerRunning = []string{"gw-9 (10.0.0.9)"} })
 	f("critical second_fleet[]", "running at 10.0.0.9", func(v *View) { v.Keepers[1].Status.RestoredAt = "10.0.0.9" })
 	f("warning removal_blocked[gw-9]", "gw-8 is down; to keep the host, run pushctl nodes remove gw-9 --cancel", func(v *View) {

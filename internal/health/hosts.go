@@ -132,7 +132,7 @@ func removalsBlocked(v *View) (all []Finding) {
 	return all
 }
 
-// unfinishedRemovals also finds the extra keeper that a removal leaves if an earlier release has cancelled it, or has not recorded it.
+// unfinishedRemovals also finds the extra keeper that a removal leaves if the keepers have not recorded it.
 func unfinishedRemovals(v *View) (risks []string) {
 	for _, h := range v.hosts(keeperapi.HostLeaving) {
 		risks = append(risks, h.Name+" is leaving the fleet"+when(h.Pending != "", " (%s)", h.Pending)+": to wait until it is removed, run pushctl nodes remove "+h.Name)
@@ -152,7 +152,7 @@ func gatewayTokenEnds(v *View) []string {
 	k := v.BestKeeper()
 	switch {
 	case k == nil:
-	case k.GatewayTokenExpires == 0 && (k.UsesGateways || k.Hosts > 0 && len(v.hosts(keeperapi.HostGateway)) > 0): // the latter for release 0.7.0
+	case k.GatewayTokenExpires == 0 && k.UsesGateways:
 		return []string{"no further gateway can join, because all their join tokens have expired, were revoked, name only former keepers or predate a restore" + advice}
 	case k.GatewayTokenExpires != 0 && int64(k.GatewayTokenExpires-k.NowMS) < gatewayTokenWarning.Milliseconds():
 		return []string{"the last join token for gateways expires in " + units.Seconds(float64(k.GatewayTokenExpires-k.NowMS)/1000) + advice}

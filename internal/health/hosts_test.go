@@ -45,7 +45,7 @@ func TestAbsentGatewayIsNoProblem(t *testing.T) {
 func TestGatewayTokenEnds(t *testing.T) {
 	f := func(state keeperapi.HostState, days keeperapi.Time, want string) {
 		t.Helper()
-		k := &keeperapi.Status{Hosts: 1, HostStates: []keeperapi.HostStatus{{State: state}}, GatewayTokenExpires: days * 86400_000}
+		k := &keeperapi.Status{Hosts: 1, HostStates: []keeperapi.HostStatus{{State: state}}, UsesGateways: state == keeperapi.HostGateway, GatewayTokenExpires: days * 86400_000}
 		if got := strings.Join(gatewayTokenEnds(&View{Keepers: []Keeper{{Status: k}}}), ""); !strings.Contains(got, want) || want == "" && got != "" {
 			t.Errorf("%s, %d days: got %q, want %q", state, days, got, want)
 		}

@@ -259,8 +259,6 @@ func sumDelivery(v *View) string {
 		if s.Service != nil {
 			lost += s.Service.Lost.S100
 			gaps += s.Service.Totals.LostBy[pushdapi.LostInGap]
-		} else { // up to release 0.5.0
-			lost += s.Dropped.S100
 		}
 	}
 	latency, losses := "idle", "no losses"
@@ -371,11 +369,8 @@ func sumConfig(v *View) string {
 		text = "all " + all[0].Version
 	}
 	text += sumKeeperVersions(v)
-	switch n := len(differences(v)); {
-	case n > 0:
+	if n := len(differences(v)); n > 0 {
 		return fmt.Sprintf("%s; nodes differ in %s", text, units.Plural(n, "start setting"))
-	case slices.ContainsFunc(all, func(s *pushdapi.Stats) bool { return s.Settings == nil }):
-		return text + "; older nodes report no start settings"
 	}
 	return text + "; same start settings"
 }

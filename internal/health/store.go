@@ -27,7 +27,6 @@ func storeRefusing(s, before *pushdapi.Stats) string {
 	return when(r > 0, "the store refused some messages, or did not confirm them in time (%s)", units.Rate(r))
 }
 
-// notForwarded skips nodes of release 0.2.0, which have no before: they always read the whole store.
 func notForwarded(s, before *pushdapi.Stats) string {
 	b := s.Inbox
 	if b == nil || before == nil {

@@ -66,14 +66,13 @@ func nodePath(id, action string) string { return "/v1/nodes/" + url.PathEscape(i
 func (c *Client) HandOver(ctx context.Context, id string, r HandOverRequest, recorded bool) (out *HandOver, err error) {
 	path := nodePath(id, "handover")
 	if recorded {
-		path += "?recorded=1" // not a field, which a leader of release 0.6.0 would refuse
+		path += "?recorded=1"
 	}
 	err = c.change(ctx, http.MethodPost, path, r, &out, 0)
 	return out, err
 }
 
-// BeginRemoval gives a host the state HostLeaving. CodeNotFound means that the node is no joined host, or that the
-// leader runs an earlier release.
+// BeginRemoval gives a host the state HostLeaving. CodeNotFound means that the node is no joined host.
 func (c *Client) BeginRemoval(ctx context.Context, id string, r LeaveRequest) (plan *Removal, err error) {
 	err = c.change(ctx, http.MethodPost, nodePath(id, "leaving"), r, &plan, 0)
 	return plan, err

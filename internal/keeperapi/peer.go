@@ -19,8 +19,8 @@ type Peer struct {
 	Linked bool `json:"linked,omitempty"`
 	// Key is the public key of the node's connections, once the fleet has begun to rotate its secret.
 	Key string `json:"key,omitempty"`
-	// SecretStep is one more than the Peers.SecretStep that the node has applied; 0 from a release that cannot
-	// rotate the secret. Keepers do not pass it on.
+	// SecretStep is one more than the Peers.SecretStep that the node has applied; 0 from a program without
+	// links. Keepers do not pass it on.
 	SecretStep uint64 `json:"secret_step,omitempty"`
 
 	Region string    `json:"region,omitempty"` // its label of that name

@@ -54,9 +54,9 @@ type Beat struct {
 	Figures map[string]float64 `json:"figures,omitempty"`
 	// Used are the tokens that let somebody in last, by name, at most UsedMax.
 	Used map[string]TokenUse `json:"used,omitempty"`
-	// Harms are what rollouts compare. Releases up to 0.6.0 send none, and judge their own users.
+	// Harms are what rollouts compare.
 	Harms []Harm `json:"harms,omitempty" added:"7"`
-	// Problems are those that pushctl status shows for the node. Releases up to 0.7.0 send none.
+	// Problems are those that pushctl status shows for the node.
 	Problems []Problem `json:"problems,omitempty" added:"8"`
 }
 

@@ -8,8 +8,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/timeline"
 )
 
-// Timeline returns the events of the keeper that responds, at most maxAge old. A keeper of release
-// 0.2.0 responds with CodeNotFound.
+// Timeline returns the events of the keeper that responds, at most maxAge old.
 func (c *Client) Timeline(ctx context.Context, maxAge time.Duration) (timeline.History, error) {
 	return read[timeline.History](ctx, c, "/v1/timeline", url.Values{"max_age": {timeline.FormatMaxAge(maxAge)}})
 }

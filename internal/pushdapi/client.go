@@ -39,6 +39,8 @@ type Options struct {
 	// AliveTimeout, if not 0, is for a node that may be dead. Before each request, the node must respond to a trivial
 	// one within this time. The request itself has the full Timeout, because the node may wait for its peers.
 	AliveTimeout time.Duration
+	// CheckRelease refuses all requests to a node of a release before build.Oldest. It costs one request at first.
+	CheckRelease bool
 	// UserAgent names the program in the node's log; empty is "pushdapi".
 	UserAgent string
 	// Token is sent as bearer by TLS and to this machine, to nobody else.
@@ -62,6 +64,7 @@ type Client struct {
 	agent   string
 	token   string // "" where somebody could read it on the way
 	http    *http.Client
+	release *releaseCheck // nil without Options.CheckRelease
 }
 
 // New returns a client of the node at addr: the path of its admin socket
@@ -95,6 +98,9 @@ func New(addr string, o Options) *Client {
 		DisableCompression:  true,
 	}
 	c := &Client{addr: addr, name: o.Name, base: base, timeout: o.Timeout, alive: o.AliveTimeout, agent: o.UserAgent, http: &http.Client{Transport: tr}}
+	if o.CheckRelease {
+		c.release = &releaseCheck{}
+	}
 	if host, _, _ := net.SplitHostPort(target); strings.HasPrefix(base, "https:") || host == "localhost" || net.ParseIP(host).IsLoopback() {
 		c.token = o.Token
 	}
@@ -175,6 +181,9 @@ func (c *Client) do(ctx context.Context, method, path string, query url.Values, 
 // status becomes an *Error. The caller closes the body.
 func (c *Client) open(ctx context.Context, method, path string, query url.Values, body io.Reader) (*http.Response, error) {
 	err := c.checkAlive(ctx)
+	if err == nil {
+		err = c.checkRelease(ctx)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -210,7 +219,7 @@ func (c *Client) checkAlive(ctx context.Context) error {
 		return nil
 	}
 	quick := *c
-	quick.timeout, quick.alive = c.alive, 0
+	quick.timeout, quick.alive, quick.release = c.alive, 0, nil
 	err := quick.get(ctx, "/v1/version", nil, nil)
 	if _, refused := errors.AsType[*Error](err); refused {
 		return nil

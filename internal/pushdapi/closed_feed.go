@@ -30,7 +30,7 @@ type ClosedFeed struct {
 	Restarted bool `json:"restarted,omitempty"`
 }
 
-// ClosedFeed returns the connections that have closed since a cursor. Nodes before 0.5.0 respond with status 404.
+// ClosedFeed returns the connections that have closed since a cursor.
 func (c *Client) ClosedFeed(ctx context.Context, q FeedQuery) (*ClosedFeed, error) {
 	v := q.Select.values()
 	put(v, "cursor", q.Cursor)

@@ -13,7 +13,6 @@ import (
 )
 
 // Labels are the properties by which connections are selected and grouped, apart from their groups and address.
-// Nodes before 0.4.0 report none.
 type Labels struct {
 	App      string `json:"app,omitempty"`
 	Protocol string `json:"protocol,omitempty"`  // the name of the dialect, or else the transport

@@ -78,7 +78,7 @@ func (r *ProbeRequest) String() string {
 }
 
 // Probe starts a probe on the node's host, and returns the probe service's stream of JSON objects.
-// Closing the stream stops the probe. Nodes up to release 0.3.0 respond with 404.
+// Closing the stream stops the probe.
 func (c *Client) Probe(ctx context.Context, r ProbeRequest) (io.ReadCloser, error) {
 	body, err := json.Marshal(r)
 	if err != nil {

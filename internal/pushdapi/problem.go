@@ -64,5 +64,5 @@ func Unready(problems []Problem) *Problem {
 	return nil
 }
 
-// SettingTLS is in Stats.Settings if the node serves TLS to clients. Release 0.3.0 does not report it.
+// SettingTLS is in Stats.Settings if the node serves TLS to clients.
 const SettingTLS = "--listen-tls"

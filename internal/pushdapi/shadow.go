@@ -26,7 +26,7 @@ type Resources struct {
 	MemoryLimitBytes int64 `json:"memory_limit_bytes"`
 }
 
-// Resources fails with status 404 on nodes before release 0.4.0.
+// Resources returns the limits and the use of the node's processors and memory.
 func (c *Client) Resources(ctx context.Context) (*Resources, error) {
 	return fetch[Resources](ctx, c, "/v1/resources", nil)
 }

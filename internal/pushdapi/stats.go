@@ -100,16 +100,15 @@ type Stats struct {
 	Backup BackupAge `json:"backup,omitzero"`
 
 	Impact *Impact `json:"impact,omitempty" added:"5"` // of the whole fleet; nil before the first assessment
-	// Fleet says whether the node is set up to exchange messages with other nodes: FleetOn or FleetOff. Releases up
-	// to 0.4.0 omit it.
+	// Fleet says whether the node is set up to exchange messages with other nodes: FleetOn or FleetOff.
 	Fleet string `json:"fleet,omitempty" added:"5"`
 
 	PublishWaiting int64 `json:"publish_waiting,omitempty" added:"5"` // requests that wait for a publish budget
 
 	UnknownVariables []string `json:"unknown_variables,omitempty" added:"6"` // begin with PUSHD_, but are not settings; at most 32
-	Service          *Service `json:"service,omitempty" added:"6"`           // of all applications; releases up to 0.5.0 omit it
+	Service          *Service `json:"service,omitempty" added:"6"`           // of all applications
 
-	Logins    *Logins `json:"logins,omitempty" added:"8"`     // releases up to 0.7.0 omit it
+	Logins    *Logins `json:"logins,omitempty" added:"8"`
 	GroupsMax int64   `json:"groups_max,omitempty" added:"8"` // the knob groups.max
 
 	Work teewire.Work `json:"work,omitzero" added:"8"` // for the comparison of a shadow with production
@@ -273,7 +272,7 @@ type Engine struct {
 
 // Auth says how clients prove who they are.
 type Auth struct {
-	Mode       string   `json:"mode"`                  // none or jwt; empty from an older node
+	Mode       string   `json:"mode"`                  // none or jwt
 	SecretFile string   `json:"secret_file,omitempty"` // of HS256, on the node's machine
 	Audience   string   `json:"audience,omitempty"`    // that a token's aud must hold
 	Issuer     string   `json:"issuer,omitempty"`      // that its iss must be

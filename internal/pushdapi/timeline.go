@@ -8,7 +8,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/timeline"
 )
 
-// Timeline returns the node's events that are at most maxAge old. A node of release 0.2.0 responds with 404.
+// Timeline returns the node's events that are at most maxAge old.
 func (c *Client) Timeline(ctx context.Context, maxAge time.Duration) (h timeline.History, err error) {
 	err = c.get(ctx, "/v1/timeline", url.Values{"max_age": {timeline.FormatMaxAge(maxAge)}}, &h)
 	return h, err

@@ -72,7 +72,7 @@ type Version struct {
 	Go      string `json:"go"`
 	Node    string `json:"node"`
 	Place   *Place `json:"place,omitempty"` // nil from a program that does not say
-	// Replaced says whether another file has been installed at the path of a node's binary. It is nil up to release 0.7.0.
+	// Replaced says whether another file has been installed at the path of a node's binary.
 	Replaced *bool `json:"replaced,omitempty" added:"8"`
 }
 

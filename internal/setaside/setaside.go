@@ -36,7 +36,7 @@ func Holds(entry string) bool {
 }
 
 // Move sets a folder of the store aside, and returns its new path. If the store has a file system of its own, the folder
-// stays there under its new name, as in releases up to 0.6.0.
+// stays there under its new name.
 func Move(stateDir, folder string, now time.Time) (string, error) {
 	renamed := fmt.Sprintf("%s.%d", folder, now.UnixNano())
 	to := filepath.Join(stateDir, Dir, filepath.Base(renamed))
@@ -69,38 +69,4 @@ func List(stateDir string) (paths []string, err error) {
 		}
 	}
 	return paths, err
-}
-
-// Split returns the paths in Dir: those that Move has put there, and the others.
-func Split(stateDir string) (stores, others []string, err error) {
-	entries, err := os.ReadDir(filepath.Join(stateDir, Dir))
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil, nil, nil
-	}
-	for _, e := range entries {
-		path := filepath.Join(stateDir, Dir, e.Name())
-		if Holds(e.Name()) {
-			others = append(others, path)
-		} else {
-			stores = append(stores, path)
-		}
-	}
-	return stores, others, err
-}
-
-// MoveStores takes the results of Move to the directory of the store, where releases up to 0.6.0 keep them.
-func MoveStores(stateDir, storeDir string) error {
-	stores, _, err := Split(stateDir)
-	if err != nil || len(stores) == 0 {
-		return err
-	}
-	if err := os.MkdirAll(storeDir, 0o700); err != nil {
-		return err
-	}
-	for _, path := range stores {
-		if err := os.Rename(path, filepath.Join(storeDir, filepath.Base(path))); err != nil {
-			return err
-		}
-	}
-	return errors.Join(durable.SyncDir(storeDir), durable.SyncDir(filepath.Join(stateDir, Dir)))
 }

@@ -161,7 +161,7 @@ func (s *Server) moveRollout(op state.Op) func(context.Context, *http.Request, i
 	}
 }
 
-// portableGuard returns a proposed guard in the spelling to store, which nodes of earlier releases can read.
+// portableGuard returns a proposed guard in the spelling to store, which has only one reading.
 func portableGuard(text string) (string, error) {
 	if text == "" {
 		return "", nil

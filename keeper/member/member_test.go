@@ -59,7 +59,7 @@ func startNode(t testing.TB, c *keeperapi.Client, id string, labels map[string]s
 func (n *node) Hello(definition bool) keeperapi.Hello {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	h := keeperapi.Hello{Join: keeperapi.Join{ID: n.id, Epoch: "e-" + n.id, Address: "127.0.0.1:1", Version: "0.1.0",
+	h := keeperapi.Hello{Join: keeperapi.Join{ID: n.id, Epoch: "e-" + n.id, Address: "127.0.0.1:1", Version: "1.1.0",
 		Labels: n.labels, Schema: schema().Hash(), Knobs: keeperapi.Ack{Applied: n.revision}}, From: n.position}
 	if definition {
 		h.Definition = schema()

@@ -204,7 +204,7 @@ func (d *Sessions) takeBack(ctx context.Context, b broken) {
 		case r.Phase == keeperapi.PhaseRunning:
 			d.act(ctx, &r, verdict{-1, b.node, b.Figures})
 			return
-		case b.Revision != r.Revision: // a node of release 0.3.0 still checked the guard after the rollout
+		case b.Revision != r.Revision: // the report is about another revision than the rollout's
 			return
 		}
 		b.Revision = d.doneRevision(&r) // the guard failed during the rollout, but the report is late

@@ -8,6 +8,7 @@ import (
 	"net"
 	"slices"
 
+	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/keeper/state"
 )
@@ -19,6 +20,9 @@ func (d *Sessions) ServeHost(ctx context.Context, conn net.Conn, in *bufio.Reade
 
 // barred returns why a node must not have a session, or nil.
 func (s *session) barred() *keeperapi.Error {
+	if err := build.Check("the node "+s.join.ID, s.join.Version); err != nil {
+		return &keeperapi.Error{Code: keeperapi.CodeVersion, Message: err.Error()}
+	}
 	t := s.all.cfg.State.Trust()
 	if no := t.Refuses(s.join.ID); no != nil || s.host == "" {
 		return no
@@ -77,7 +81,7 @@ func (d *Sessions) Secret() string {
 }
 
 // BehindSecret names the live nodes that have not confirmed a step of the secret's rotation.
-// Nodes of releases that cannot confirm, and programs that have no links, do not count.
+// Programs that have no links do not count.
 func (d *Sessions) BehindSecret(step uint64) (names []string) {
 	d.peers.mu.Lock()
 	steps := maps.Clone(d.peers.steps)
@@ -90,19 +94,6 @@ func (d *Sessions) BehindSecret(step uint64) (names []string) {
 			names = append(names, n.ID)
 		}
 	}
-	return names
-}
-
-// CannotRotate names the nodes whose release restarts its links when the secret changes.
-func (d *Sessions) CannotRotate() (names []string) {
-	d.peers.mu.Lock()
-	defer d.peers.mu.Unlock()
-	for id, step := range d.peers.steps {
-		if step == 0 && d.peers.all[id].Address != keeperapi.PeerElsewhere {
-			names = append(names, id)
-		}
-	}
-	slices.Sort(names)
 	return names
 }
 

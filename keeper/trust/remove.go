@@ -73,9 +73,6 @@ func (s *Service) Remove(ctx context.Context, by Caller, body state.Removal, dry
 	if joined && t.Settings.Founder == name && t.Settings.JWTKeys != "" {
 		warn("if the private key for client tokens is still on %s, replace it", name)
 	}
-	if old := slices.DeleteFunc(s.cfg.Sessions.CannotRotate(), func(id string) bool { return id == name }); len(old) > 0 {
-		warn("%d nodes, such as %s, run an older release: they will restart their links and miss messages for a few seconds", len(old), old[0])
-	}
 	if s.cfg.Sessions.ExternalNATS() {
 		warn("the login of %s at the external NATS still works: revoke it there", name)
 	}

@@ -30,9 +30,6 @@ const (
 func (s *Service) Rotate(ctx context.Context, by Caller, r *keeperapi.RotateRequest) error {
 	t, now := s.cfg.State.Trust(), s.cfg.Now().Go()
 	if r.What != keeperapi.RotateCA {
-		if old := s.cfg.Sessions.CannotRotate(); len(old) > 0 && !t.Secret.Due { // a removal cannot wait
-			return refuse(keeperapi.CodeVersion, "the node %s runs an older release, which would lose messages when the secret changes: upgrade all nodes first", old[0])
-		}
 		return s.commit(ctx, by, state.OpRotate, state.Rotation{What: r.What, Step: t.Secret.Step, Secret: new(rand.Text()),
 			InUse: cmp.Or(s.cfg.Sessions.Secret(), rand.Text())})
 	}

@@ -65,14 +65,9 @@ func DomainNames(lists ...string) (names []string) {
 	return names
 }
 
-// EditDomains is ChangeDomains with a clear error from keepers of an earlier release.
+// EditDomains is ChangeDomains for keepers that may still be waiting for their first node.
 func (f *Fleet) EditDomains(ctx context.Context, r keeperapi.DomainsRequest) (*keeperapi.DomainsAnswer, error) {
-	answer, err := AskWithNode(ctx, f, func() (*keeperapi.DomainsAnswer, error) { return f.ChangeDomains(ctx, r) })
-	refusal, ok := errors.AsType[*keeperapi.Error](err)
-	if ok && refusal.Code == keeperapi.CodeNotFound && strings.Contains(refusal.Message, "/v1/domains") {
-		return nil, errors.New("the keepers run a release that has no list of domains: upgrade all keepers")
-	}
-	return answer, err
+	return AskWithNode(ctx, f, func() (*keeperapi.DomainsAnswer, error) { return f.ChangeDomains(ctx, r) })
 }
 
 // OrderError says why the keepers have not obtained a certificate.
@@ -130,16 +125,10 @@ func ordersOf(s *keeperapi.ACMEStatus, names []string) (done bool, err error) {
 	return true, nil
 }
 
-// DomainsOf returns the state of each name, also from keepers of release 0.4.0, which have one certificate for all.
-func DomainsOf(s *keeperapi.ACMEStatus) (all []keeperapi.DomainStatus) {
+// DomainsOf returns the state of each name.
+func DomainsOf(s *keeperapi.ACMEStatus) []keeperapi.DomainStatus {
 	if s == nil {
 		return nil
 	}
-	if len(s.Names) > 0 {
-		return s.Names
-	}
-	for _, name := range s.Domains {
-		all = append(all, keeperapi.DomainStatus{Name: name, Directory: "unknown", Serial: s.Serial, Expires: s.Expires, Next: s.Next, Busy: s.Busy, Error: s.Error})
-	}
-	return all
+	return s.Names
 }

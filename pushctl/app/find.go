@@ -177,7 +177,7 @@ var errNoAPI = errors.New("the node cannot be reached from other hosts: start pu
 // shown is what nodes are shown, and how they are checked.
 func (o *Options) shown(k keepers) (pushdapi.Options, error) {
 	// The node's log and tee status tell which of several it was.
-	show := pushdapi.Options{Timeout: o.Timeout, UserAgent: fmt.Sprintf("pushctl[%d]", os.Getpid())}
+	show := pushdapi.Options{Timeout: o.Timeout, CheckRelease: true, UserAgent: fmt.Sprintf("pushctl[%d]", os.Getpid())}
 	var noToken, noCA error
 	show.Token, noToken = k.secret()
 	show.TLS, noCA = trust(k.ca, true)
@@ -189,7 +189,7 @@ func (o *Options) Client(addr string) *pushdapi.Client {
 	addr = dialaddr.Normalize(hostname.ToASCII(addr))
 	f := o.find
 	if f == nil {
-		return pushdapi.New(addr, pushdapi.Options{Timeout: o.Timeout})
+		return pushdapi.New(addr, pushdapi.Options{Timeout: o.Timeout, CheckRelease: true})
 	}
 	secure := strings.HasPrefix(addr, "https:")
 	// The token of the current context is not for nodes that are named otherwise,
@@ -244,7 +244,7 @@ func (o *Options) knownShadow(k keepers, addr string) *keeperapi.NodeInfo {
 		}
 		defer fleet.Close()
 		trust, err := fleet.Trust(f.ctx)
-		if err == nil { // older keepers have no hosts
+		if err == nil {
 			f.hosts = trust.Hosts
 		}
 	})

@@ -14,8 +14,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
+	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/internal/hostname"
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/textfile"
 	"github.com/pushfleet/pushfleet/internal/tlsfile"
 	"github.com/pushfleet/pushfleet/pushctl/table"
@@ -226,6 +228,9 @@ func (e *Env) OnFleet(least, most int, need keeperapi.Role, f func(*Fleet, *cli.
 		}
 		defer fl.Close()
 		fl.Need, fl.name = need, Short(c.Command)
+		if err := fl.checkRelease(c.Context); err != nil {
+			return err
+		}
 		if fl.Read.Stale {
 			fl.sayHowOld(c.Context)
 		}
@@ -235,6 +240,17 @@ func (e *Env) OnFleet(least, most int, need keeperapi.Role, f func(*Fleet, *cli.
 		}
 		return fl.Advised(c.Context, err)
 	}
+}
+
+// checkRelease refuses keepers of a release before build.Oldest. If they do not respond, the command reports that.
+func (f *Fleet) checkRelease(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, pushdapi.ReleaseWait)
+	defer cancel()
+	s, err := f.Status(ctx)
+	if err != nil {
+		return nil
+	}
+	return build.Check("the keeper "+s.ID, s.Version)
 }
 
 // sayHowOld warns of what a keeper without a leader remembers: after a restart

@@ -283,7 +283,7 @@ func (s *Survey) askKeepers(ctx context.Context, v *health.View) ([]keeperapi.No
 			v.KeepersRefusal, v.Leaderless = "the keepers cannot check permissions without a leader", true
 		case i < 0:
 			v.KeepersErr = KeeperCause(errs[0])
-		case s.o.Named == nil && !s.host: // keepers before 0.5.0 do not know the token of hosts
+		case s.o.Named == nil && !s.host:
 			s.keepers[i].Need = keeperapi.RoleRead
 			return nil, s.keepers[i].Advised(ctx, errs[i])
 		default:

@@ -193,9 +193,6 @@ func (f *feed) take(r feedResponse) {
 	s := r.source
 	s.reading = false
 	switch {
-	case app.IsNotFound(r.err):
-		f.report(s.name, "it runs a release before 0.5.0; upgrade the node, or use pushctl closed without -f")
-		return
 	case r.err != nil:
 		f.report(s.name, app.Cause(r.err))
 		return

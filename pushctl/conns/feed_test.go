@@ -66,15 +66,14 @@ func TestFeedSurvivesTroubledNodes(t *testing.T) {
 			time.Sleep(4200 * time.Millisecond)
 			return errors.New("timed out")
 		}
-		old := func(context.Context) error { return &pushdapi.Error{Status: 404} }
 		first := feedFleet{absent: map[string]string{"late": "not running"},
-			nodes: []feedNode{closingNode("steady", "slow", began, nil), closingNode("hung", "gone", began, hangs), closingNode("old", "tls", began, old)}}
+			nodes: []feedNode{closingNode("steady", "slow", began, nil), closingNode("hung", "gone", began, hangs)}}
 		later := feedFleet{nodes: []feedNode{closingNode("late", "auth", began, nil)}}
 		f, counts, notes := followFor(t, 20300*time.Millisecond, 100, first, later)
 		if joined := counts["closed auth"]; counts["closed slow"] != 20 || counts["closed gone"] != 20 || joined < 4 || joined > 5 || !f.incomplete {
 			t.Errorf("counts %v, incomplete %v", counts, f.incomplete)
 		}
-		for _, want := range []string{"old cannot take part: it runs a release before 0.5.0", "hung cannot take part: timed out", "hung now takes part",
+		for _, want := range []string{"hung cannot take part: timed out", "hung now takes part",
 			"late cannot take part: not running", "late now takes part"} {
 			if strings.Count(notes, want) != 1 {
 				t.Errorf("want %q once in:\n%s", want, notes)

@@ -102,7 +102,7 @@ func (m *migrated) look(ctx context.Context, node *pushdapi.Client, alone *strin
 
 // awaitedCopy describes a replica that is not in sync, or else narrows Nodes to the replicas.
 func (m *migrated) awaitedCopy(state *pushdapi.StoreState) string {
-	if state == nil || !slices.Contains(m.Nodes, state.Leader) { // release 0.2.0, or an external NATS
+	if state == nil || !slices.Contains(m.Nodes, state.Leader) { // an external NATS
 		return ""
 	}
 	m.Nodes = nil

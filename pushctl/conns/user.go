@@ -43,11 +43,7 @@ With --since, the output also includes the user's history. The history shows wha
 func userLook(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, q pushdapi.HistoryQuery) (*app.View, error) {
 	user := q.User
 	a := app.Ask(ctx, nodes, func(ctx context.Context, c *pushdapi.Client) (*pushdapi.UserInfo, error) {
-		u, err := c.User(ctx, user)
-		if err == nil && u.Node == "" { // of an older release
-			u.Node = cmp.Or(app.NodeName(ctx, c), c.Addr())
-		}
-		return u, err
+		return c.User(ctx, user)
 	})
 	if len(a.Vals) == 0 {
 		return nil, a.Err()

@@ -68,7 +68,7 @@ func noService(c *cli.Context, v *pushdapi.Version, keeper bool) error {
 	if !v.Place.SameHost(pushdapi.Here()) {
 		sudo, pid = "ssh "+app.Quoted(host)+" sudo", shielded(pid)
 	}
-	err := fmt.Errorf("%s runs on host %s without a probe service; enable the service (pushd 0.4.0 or later), or run pushctl on the host as root", table.Safe(v.Node), table.Safe(host))
+	err := fmt.Errorf("%s runs on host %s without a probe service; enable the service, or run pushctl on the host as root", table.Safe(v.Node), table.Safe(host))
 	return app.Advise(err, fmt.Sprintf("  enable it         %s systemctl enable --now pushctl-probe.socket\n  or probe as root  %[1]s pushctl %s --pid %s", sudo, again(c), pid))
 }
 
@@ -97,7 +97,7 @@ func shielded(s string) string {
 	return s
 }
 
-// pushdPath ends the path of a node's main package; 0.1.0 had nothing before it.
+// pushdPath ends the path of a node's main package.
 const pushdPath = "pushfleet/pushd"
 
 // askMax bounds how long one place is waited for that may not be an API.

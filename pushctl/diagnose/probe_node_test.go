@@ -20,7 +20,7 @@ func placed(t *testing.T, p *pushdapi.Place) string {
 	t.Helper()
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /v1/version", func(w http.ResponseWriter, _ *http.Request) {
-		apptest.Answer(w, pushdapi.Version{Version: "0.1.0", Go: "go1.26.8", Node: "gw-7", Place: p})
+		apptest.Answer(w, pushdapi.Version{Version: "1.1.0", Go: "go1.26.8", Node: "gw-7", Place: p})
 	})
 	s := httptest.NewServer(mux)
 	t.Cleanup(s.Close)

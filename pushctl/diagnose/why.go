@@ -5,10 +5,8 @@ package diagnose
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"maps"
-	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -132,7 +130,7 @@ func (w *whying) conn(ctx context.Context, ref app.ConnRef) error {
 	}
 	a := app.Ask(ctx, nodes, func(ctx context.Context, c *pushdapi.Client) ([]*whyAnswer, error) {
 		all, gone, err := w.explain(ctx, c, []string{ref.Id})
-		return all, tooOld(cmp.Or(gone[ref.Id], err), ref.Id)
+		return all, cmp.Or(gone[ref.Id], err)
 	})
 	err = a.Known()
 	if len(a.Vals) == 0 {
@@ -147,15 +145,6 @@ func (w *whying) links(ctx context.Context) (notes []string) {
 		notes = append(notes, table.SlowLinks(s.Node, s.Links)...)
 	}
 	return notes
-}
-
-// tooOld tells a node that does not know the question from a connection that
-// is not there.
-func tooOld(err error, id string) error {
-	if e, ok := errors.AsType[*pushdapi.Error](err); ok && e.Status == http.StatusNotFound && e.Code == "http" {
-		return app.Advise(errors.New("the node is older than this pushctl and cannot watch connections"), "  current state     pushctl conn "+id)
-	}
-	return err
 }
 
 // whyFound is the connections of a user on one node.

@@ -115,22 +115,12 @@ func (e *experiment) planKnobs(ctx context.Context) error {
 }
 
 // unmirrored lists what production delivers from its store without its tap seeing it.
-func unmirrored(production *pushdapi.Stats) (kinds []string) {
+func unmirrored(production *pushdapi.Stats) []string {
 	if production.Inbox == nil {
 		return nil
 	}
-	if len(production.Links) > 0 && production.LocalLatency == nil { // release 0.2.0, whose stored messages do not name their entry node
-		kinds = append(kinds, "stored messages that other nodes accepted")
-	}
-	kinds = append(kinds, "messages stored before the tee started")
-	if hasOldTap(production) {
-		return append(kinds, "durable group subscriptions (follows)")
-	}
-	return append(kinds, "group messages that a follower missed while offline")
+	return []string{"messages stored before the tee started", "group messages that a follower missed while offline"}
 }
-
-// hasOldTap reports whether a node mirrors neither followed groups nor compression.
-func hasOldTap(s *pushdapi.Stats) bool { return s.Tap == nil || !s.Tap.MirrorsFollows }
 
 // noteCompression warns if compression is on or is being tried, and the mirrored traffic distorts its effect.
 func (e *experiment) noteCompression(ctx context.Context) {
@@ -140,11 +130,7 @@ func (e *experiment) noteCompression(ctx context.Context) {
 		k, err := s.node.Knob(ctx, name)
 		used = used || err == nil && k.Value == "on"
 	}
-	switch {
-	case !used:
-	case hasOldTap(e.production.state().last):
-		e.note("the mirrored clients do not offer compression: upgrade the production node to release 0.4.0 or later")
-	case e.o.Query.Redact != teewire.RedactOff:
+	if used && e.o.Query.Redact != teewire.RedactOff {
 		e.note("redacted payloads compress better and faster than real payloads: use --redact off to measure compression")
 	}
 }

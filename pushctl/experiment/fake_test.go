@@ -36,7 +36,6 @@ type fakeNode struct {
 	conns  int64
 	shadow bool
 	inbox  *pushdapi.Inbox
-	links  []pushdapi.Link
 	rate   float64
 	cost   func(n *fakeNode) float64
 	p99    float64
@@ -92,7 +91,7 @@ func (n *fakeNode) Stats(context.Context) (*pushdapi.Stats, error) {
 		return nil, n.dead
 	}
 	c := n.advance()
-	s := &pushdapi.Stats{Node: n.name, Version: "1.0", At: time.Now(), UptimeSeconds: time.Since(n.born).Seconds(), State: "serving", Shadow: n.shadow, Inbox: n.inbox, Links: n.links}
+	s := &pushdapi.Stats{Node: n.name, Version: "1.0", At: time.Now(), UptimeSeconds: time.Since(n.born).Seconds(), State: "serving", Shadow: n.shadow, Inbox: n.inbox}
 	s.Totals.Delivered, s.DroppedBy = uint64(c.delivered), map[string]uint64{"overflow": uint64(c.dropped)}
 	s.Process.CPUUserSeconds = c.cpu
 	s.Connections.Total = n.conns

@@ -65,7 +65,6 @@ func (e *experiment) finish() {
 		r.Beside = &c
 		r.Control.Connections = sideOf(e.control).Connections
 	}
-	likeMeasures(e.sides())
 	if e.recorded() {
 		r.Settings.File = e.o.Production.Addr()
 	} else {
@@ -139,7 +138,6 @@ func (e *experiment) method() verdict.Method {
 
 // judge evaluates the windows that have ended by a time since the first slot.
 func (e *experiment) judge(until time.Duration) []verdict.Verdict {
-	likeMeasures(e.sides())
 	begin := e.arms.Sub(e.begin).Seconds()
 	var exclude []verdict.Span
 	for _, s := range e.excluded() {

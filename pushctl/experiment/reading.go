@@ -3,7 +3,6 @@ package experiment
 import (
 	"maps"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
@@ -18,8 +17,7 @@ type reading struct {
 	cpu       float64 // seconds
 	delivered float64
 	dropped   float64
-	lost      float64 // by the measure of service; see likeMeasures
-	measured  bool    // the node has the measure of service
+	lost      float64 // by the measure of service
 	writes    float64
 	wouldWait float64
 	switches  float64
@@ -44,7 +42,6 @@ func readingOf(s *pushdapi.Stats, at float64) reading {
 	r.lost = r.dropped
 	if s.Service != nil {
 		r.lost = float64(serviceOf(s).Lost())
-		r.measured = true
 	}
 	if len(s.SilentLoop) > 0 { // sums that lack a loop are none
 		r.lost = math.NaN()
@@ -67,31 +64,6 @@ func serviceOf(s *pushdapi.Stats) *pushdapi.ServiceTotals {
 		totals.Owed += uncounted
 	}
 	return &totals
-}
-
-// likeMeasures makes sides comparable if one runs an older build: all then use PSS instead of their own memory, or
-// drops instead of the measure of service. Production, the first side, does not decide how shadows count losses.
-func likeMeasures(sides []*side) {
-	fallBack(sides, func(r reading) bool { return r.own == 0 && r.pss > 0 }, func(r *reading) { r.own = r.pss })
-	fallBack(sides[1:], func(r reading) bool { return !r.measured }, func(r *reading) { r.lost = r.dropped })
-}
-
-// fallBack replaces a figure in all readings if any reading lacks it.
-func fallBack(sides []*side, lacks func(reading) bool, replace func(*reading)) {
-	someLack := slices.ContainsFunc(sides, func(s *side) bool {
-		readings, _ := s.all()
-		return slices.ContainsFunc(readings, lacks)
-	})
-	if !someLack {
-		return
-	}
-	for _, s := range sides {
-		s.mu.Lock()
-		for i := range s.readings {
-			replace(&s.readings[i])
-		}
-		s.mu.Unlock()
-	}
 }
 
 // offeredSince is the number of messages that were delivered or lost since an earlier reading.

@@ -43,7 +43,7 @@ func (r *Recording) Stats(ctx context.Context) (*pushdapi.Stats, error) {
 	knobs, _ := r.Knobs(ctx)
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	s := &pushdapi.Stats{Node: r.files.Head.Node, At: time.Now(), Work: r.work, Tap: &pushdapi.Tap{MirrorsFollows: true}}
+	s := &pushdapi.Stats{Node: r.files.Head.Node, At: time.Now(), Work: r.work, Tap: &pushdapi.Tap{}}
 	s.Version, _, _ = strings.Cut(r.files.Head.Build, " ")
 	s.Connections.Total = r.work.Connections
 	s.UptimeSeconds = time.Since(r.files.Head.Wall).Seconds()

@@ -472,19 +472,15 @@ func TestWithoutARecorder(t *testing.T) {
 }
 
 func TestTeeNamesWhatItCannotMirror(t *testing.T) {
-	f := func(links []pushdapi.Link, want string) {
-		t.Helper()
-		synctest.Test(t, func(t *testing.T) {
-			p := newPair(t)
-			p.production.inbox, p.production.links = &pushdapi.Inbox{}, links
-			p.o.Mirror, p.o.Plan.AB = true, time.Second
-			if r := p.run(t.Context()); len(r.Notes) != 1 || !strings.Contains(r.Notes[0], want) || r.Unmirrored[0] != want {
-				t.Errorf("notes %q, unmirrored %q; want %q first", r.Notes, r.Unmirrored, want)
-			}
-		})
-	}
-	f(nil, "messages stored before the tee started")
-	f([]pushdapi.Link{{Node: "gw-2"}}, "stored messages that other nodes accepted")
+	synctest.Test(t, func(t *testing.T) {
+		const want = "messages stored before the tee started"
+		p := newPair(t)
+		p.production.inbox = &pushdapi.Inbox{}
+		p.o.Mirror, p.o.Plan.AB = true, time.Second
+		if r := p.run(t.Context()); len(r.Notes) != 1 || !strings.Contains(r.Notes[0], want) || r.Unmirrored[0] != want {
+			t.Errorf("notes %q, unmirrored %q; want %q first", r.Notes, r.Unmirrored, want)
+		}
+	})
 }
 
 // After a step at 1x, a shadow has accepted as many connections as production.

@@ -198,7 +198,7 @@ func tokensRemove(f *app.Fleet, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	joins, _ := f.JoinTokens(c.Context) // keepers up to 0.3.0 have no such list, which must not prevent the removal
+	joins, _ := f.JoinTokens(c.Context) // only for a note, so a failure must not prevent the removal
 	notes := removalNotes(name, tokens, joins)
 	r := keeperapi.TokenRequest{TokenSet: keeperapi.TokenSet{Name: name, Remove: true}, Ask: keeperapi.Ask{Why: c.String("why")}}
 	a, err := f.SetToken(c.Context, r)

@@ -67,7 +67,7 @@ func (h *handOver) unfinished(why string) error {
 	return app.Partial(errors.New(table.Safe("the removal of " + h.name + " has not finished (" + why + "); " + next)))
 }
 
-// await returns when the spare hosts have taken over. Keepers before release 0.6.0 have no spare hosts.
+// await returns when the spare hosts have taken over.
 func (h *handOver) await(parent context.Context) error {
 	ctx, cancel := context.WithTimeout(parent, handOverMax)
 	defer cancel()

@@ -44,12 +44,7 @@ func removeNode(f *app.Fleet, c *cli.Context) error {
 	}
 	request := keeperapi.RemoveRequest{Token: c.String("token"), Why: c.String("why"), Force: c.Bool("force"), DryRun: true}
 	plan, err := f.RemoveNode(c.Context, name, request)
-	refusal, refused := errors.AsType[*keeperapi.Error](err)
-	older := refused && refusal.Code == keeperapi.CodeMalformed && strings.Contains(refusal.Message, "dry_run")
 	switch {
-	case older && c.Bool("dry-run"):
-		return errors.New("the leading keeper runs an earlier release, which cannot show a removal: upgrade the keepers, or leave out --dry-run")
-	case older:
 	case err != nil:
 		return err
 	case c.Bool("dry-run"):
@@ -59,8 +54,8 @@ func removeNode(f *app.Fleet, c *cli.Context) error {
 		fmt.Fprintln(f.Err, strings.Join(planLines(plan), "\n"))
 	}
 	request.DryRun = false
-	own := !older && plan.Keeper && usesOnlyKeeper(c.Context, f, name)
-	if !older && !request.Force && (plan.Leaving != nil || (plan.Successor != "" || plan.Store != "") && isRunning(c.Context, f, name)) {
+	own := plan.Keeper && usesOnlyKeeper(c.Context, f, name)
+	if !request.Force && (plan.Leaving != nil || (plan.Successor != "" || plan.Store != "") && isRunning(c.Context, f, name)) {
 		h := &handOver{f: f, name: name, why: request.Why, own: own}
 		if err := h.begin(c.Context, request.Token, plan); err != nil {
 			if h.recorded {
@@ -69,7 +64,7 @@ func removeNode(f *app.Fleet, c *cli.Context) error {
 			return err
 		}
 	}
-	vacancy := plan != nil && plan.Keeper && leavesVacancy(c.Context, f, name)
+	vacancy := plan.Keeper && leavesVacancy(c.Context, f, name)
 	if own {
 		printRemovalWarnings(f, plan)
 		return removeOwnKeeper(c.Context, f, name, request, vacancy)
@@ -81,12 +76,11 @@ func removeNode(f *app.Fleet, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if !older && len(r.Parts) == 0 && len(plan.Parts) > 0 { // the keepers were first, or the request was sent twice
+	if len(r.Parts) == 0 && len(plan.Parts) > 0 { // the keepers were first, or the request was sent twice
 		r = plan
 	}
-	if !older { // a spare may have taken over since the plan
-		r.Successor, r.Store = cmp.Or(r.Successor, plan.Successor), cmp.Or(r.Store, plan.Store)
-	}
+	r.Successor = cmp.Or(r.Successor, plan.Successor) // a spare may have taken over since the plan
+	r.Store = cmp.Or(r.Store, plan.Store)
 	printRemovalWarnings(f, r)
 	if err := awaitRemoval(f, c, r); err != nil {
 		return fmt.Errorf("%s was removed: %w", table.Safe(r.Node), err)

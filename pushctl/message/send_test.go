@@ -17,6 +17,9 @@ import (
 func TestSendOverSeveralNodes(t *testing.T) {
 	node := func(users ...string) string {
 		s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.URL.Path == "/v1/version" {
+				return
+			}
 			if r.URL.Query().Get("here") != "1" {
 				t.Error("a node of several is not told that others are asked too")
 			}

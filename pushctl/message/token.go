@@ -130,8 +130,6 @@ func secretOfNode(ctx context.Context, o *app.Options, claims jwt.MapClaims) (fi
 		return "", err
 	}
 	switch a := s.Auth; {
-	case a.Mode == "":
-		return "", fmt.Errorf("node %s runs an older release that does not report the path of its secret: use --key", s.Node)
 	case a.Mode != "jwt" && a.Mode != "none":
 		return "", fmt.Errorf("node %s accepts no tokens (auth %s): run it with --auth jwt", s.Node, a.Mode)
 	case a.Mode == "none":

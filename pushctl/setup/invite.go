@@ -63,9 +63,6 @@ A shadow is a test node for "pushctl tee". It accepts the operators' tokens, but
 			token.gateway = c.Bool("gateway")
 			record.Gateway = token.gateway
 			err = f.Invite(c.Context, record)
-			if no, ok := errors.AsType[*keeperapi.Error](err); ok && no.Code == keeperapi.CodeMalformed && token.gateway {
-				return errors.New("the leading keeper runs an earlier release, which has no gateways: upgrade all keepers first")
-			}
 			if err != nil {
 				return err
 			}

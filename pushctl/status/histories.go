@@ -3,9 +3,7 @@ package status
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 	"sync"
@@ -20,8 +18,6 @@ import (
 
 // sharedSource names the events of the keepers' replicated state.
 const sharedSource = "keepers"
-
-const olderRelease = "this release keeps no timeline; see pushctl rec show and the log"
 
 // histories collects the responses of a fleet.
 type histories struct {
@@ -64,16 +60,12 @@ func (h *histories) read(ctx context.Context, name string, maxAge time.Duration,
 	s.Received = h.now()
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	node, _ := errors.AsType[*pushdapi.Error](err)
-	keeper, _ := errors.AsType[*keeperapi.Error](err)
-	switch {
-	case err == nil:
-		h.sources, h.known[name] = append(h.sources, s), true
-	case node != nil && node.Status == http.StatusNotFound, keeper != nil && keeper.Code == keeperapi.CodeNotFound:
-		h.miss(name, olderRelease)
-	default:
+	if err != nil {
 		h.miss(name, cause(err))
+		return
 	}
+	h.sources = append(h.sources, s)
+	h.known[name] = true
 }
 
 func (h *histories) miss(name, why string) {

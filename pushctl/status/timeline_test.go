@@ -84,8 +84,7 @@ func TestTimelineFiltersAndGaps(t *testing.T) {
 13:50:00  gw-1 +1  the link to gw-3 is down
 14:09:00  gw-10    upgraded
 
-NOT SEEN  gw-old: this release keeps no timeline; see pushctl rec show and the
-          log
+NOT SEEN  gw-old: 404 Not Found: 404 page not found
 Times use this machine's clock, corrected for the clock offset of gw-10 (2m00s
 ahead).
 History goes back to 11:10:00.
@@ -101,7 +100,7 @@ History goes back to 11:10:00.
 	}
 }
 
-func TestTimelineReadsTheAuditLogOfAnOlderKeeper(t *testing.T) {
+func TestTimelineReadsTheAuditLogAndNamesWhatIsMissing(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 11, 28, 14, 10, 0, 0, time.Local)
 	ago := func(d time.Duration) keeperapi.Time { return keeperapi.TimeOf(now.Add(-d)) }
@@ -121,7 +120,7 @@ func TestTimelineReadsTheAuditLogOfAnOlderKeeper(t *testing.T) {
 	}))
 	defer keeper.Close()
 	out, errs, exit := run(t, func() time.Time { return now }, "timeline", "--keeper", keeper.URL, "--since", "2h", "--kind", "token")
-	for _, want := range []string{"13:10:00  keepers  add token ci for read (by maria)", "k1: this release keeps no timeline", "k2: this keeper did not respond",
+	for _, want := range []string{"13:10:00  keepers  add token ci for read (by maria)", "k1: no such route", "k2: this keeper did not respond",
 		"gw-dead: the keepers have lost contact with the node", "gw-stopped: stopped", "History goes back to 13:10:00."} {
 		if !strings.Contains(out, want) || strings.Contains(out, "gw-earlier") || exit != app.ExitPartial {
 			t.Fatalf("exit %d; want %q in\n%s%s", exit, want, out, errs)

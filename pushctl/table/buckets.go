@@ -109,8 +109,6 @@ func (r *ClosedRow) keys(label string) []string {
 		return []string{r.Reason}
 	case label == "node":
 		return []string{r.Node}
-	case label != "subnet" && r.Protocol == "":
-		return []string{"(older release)"}
 	}
 	peer, _ := netip.ParseAddrPort(r.Peer) // an erased address has no subnet
 	c := pushdapi.Labeled{Labels: r.Labels, Groups: r.Groups, Peer: peer.Addr()}

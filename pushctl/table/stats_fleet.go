@@ -70,11 +70,6 @@ func Sum(nodes []*pushdapi.Stats) *pushdapi.Stats {
 		addTo(t.ClosedBy, n.ClosedBy)
 	}
 	t.Service, t.Logins = pushdapi.FleetService(nodes), pushdapi.FleetLogins(nodes)
-	for _, n := range nodes {
-		if t.Service != nil && n.Service == nil { // up to release 0.5.0
-			t.Service.Users += n.Users
-		}
-	}
 	return t
 }
 

@@ -233,10 +233,6 @@ func (t *teeing) capacityShadow(o *capacity.Options, production *pushdapi.Client
 	if err != nil {
 		return "", err
 	}
-	_, err = node.Resources(t.c.Context)
-	if refusal, ok := errors.AsType[*pushdapi.Error](err); ok && refusal.Status == 404 {
-		return "", fmt.Errorf("%s does not report its CPU and memory limits: upgrade the shadow to release 0.4.0 or later", name)
-	}
 	place := t.versions[node.Addr()].Place
 	o.Shadow = node
 	o.SameHost = place != nil && place.SameHost(pushdapi.Here())

@@ -41,12 +41,11 @@ type dedupEntry struct {
 	kind targetKind
 }
 
-// targetKind separates a user from a group of the same name. It is not part of the hash, so that the hashes stay
-// valid across an upgrade from release 0.3.0 and a downgrade to it.
+// targetKind separates a user from a group of the same name. The values are part of the handover format.
 type targetKind uint32
 
 const (
-	targetUnknown targetKind = iota // inherited from a release that records no kind; matches both kinds
+	_ targetKind = iota
 	targetUser
 	targetGroup // or everybody
 )
@@ -99,7 +98,7 @@ func (d *dedup) remember(hash uint64, kind targetKind, now, window uint32) (plac
 			if e.hash != 0 {
 				age = msclock.Since(now, e.at)
 			}
-			if age < window && e.hash == hash && (e.kind == kind || e.kind == targetUnknown) {
+			if age < window && e.hash == hash && e.kind == kind {
 				return 0, true
 			}
 			if oldest == nil || age > oldestAge {

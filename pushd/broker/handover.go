@@ -146,8 +146,8 @@ type seenRecord struct {
 	secret []uint64 `handover:"1"`
 	ids    []uint64 `handover:"2"` // triples of a place in the table, a hash, and the kind with the time
 
-	sender     push.Handle `handover:"10"` // release 0.3.0 skips it
-	fromClient []byte      `handover:"3"`  // release 0.2.0 skips it
+	sender     push.Handle `handover:"10"`
+	fromClient []byte      `handover:"3"`
 }
 
 // HandOver sends the totals, the recent IDs and the clients' waiting messages to a successor. The caller has called
@@ -180,7 +180,6 @@ func (p *Broker) HandOver(link *handover.Link) error {
 		if now-s.at >= window {
 			continue
 		}
-		// Release 0.3.0 reads only the lower half of the third number.
 		list = append(list, uint64(place), s.hash, uint64(s.kind)<<32|uint64(s.at))
 		if len(list) >= seenPerRecord {
 			if err := flush(); err != nil {
@@ -194,7 +193,7 @@ func (p *Broker) HandOver(link *handover.Link) error {
 // TakeOver reads a record of HandOver.
 func (p *Broker) TakeOver(k handover.Kind, record []byte) error {
 	if k == handover.KindCounts {
-		defer p.rates.startAt(&p.total) // also after a predecessor that sends no rates
+		defer p.rates.startAt(&p.total)
 		return errors.Join(stats.ReadCounts(record, p.total.each), stats.ReadCounts(record, p.rates.each))
 	}
 	var saved seenRecord

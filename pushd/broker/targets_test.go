@@ -5,12 +5,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keyed"
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/broker/brokertest"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
-	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
@@ -107,21 +105,4 @@ func TestUpgradeKeepsTheTargetOfAnID(t *testing.T) {
 		expectDuplicate(t, next, toGroupBob, true)
 		expectDuplicate(t, next, toUserBob, false)
 	}
-}
-
-// Release 0.3.0 hands over a slot, a hash and a time for each ID, but no kind of target.
-func TestRetryAfterUpgradeFromRelease030IsADuplicate(t *testing.T) {
-	r := withGroupBob(t)
-	secret := keyed.Key{1, 2}
-	var record handover.Enc
-	record.List(1, secret[:]...)
-	record.List(2, 1, secret.Sum([]byte("\x03bobe1")), uint64(reactor.MS(r.Clock())))
-	if err := r.TakeOver(handover.KindSeen, record); err != nil {
-		t.Fatal(err)
-	}
-	expectDuplicate(t, r, toUserBob, true)
-	expectDuplicate(t, r, toGroupBob, true)
-	r.Clock = func() int64 { return int64(time.Hour + time.Minute) }
-	expectDuplicate(t, r, toUserBob, false)
-	expectDuplicate(t, r, toGroupBob, false)
 }

@@ -42,7 +42,7 @@ func (r *Replica) deleteRecords(stream string, request []byte) error {
 }
 
 // DeleteTogether deletes records of a stream with one sync. Only a store without replicas that syncs each write serves
-// it, and not in releases up to 0.7.0. After an error, use the server's own request for each record.
+// it. After an error, use the server's own request for each record.
 func DeleteTogether(ctx context.Context, c *nats.Conn, stream string, positions []uint64) error {
 	request, _ := json.Marshal(positions) // only numbers
 	m, err := c.RequestWithContext(ctx, deletePrefix+stream, request)

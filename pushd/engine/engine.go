@@ -63,8 +63,7 @@ type Store struct {
 	Blanks map[string]int
 	// SharedSyncs has the prefixes of all subjects of the streams whose concurrent writes share a sync; see commit.go.
 	SharedSyncs map[string][]string
-	// Portable returns the limit per subject and the metadata with which every release can open a stream; see
-	// MakePortable. It may be nil.
+	// Portable returns the configuration that release 0.8.0 left in a stopped store; see undoPortable. It may be nil.
 	Portable func(jetstream.StreamConfig) jetstream.StreamConfig
 	// Resumed skips the verification before the start: the previous process has just closed the
 	// streams for an upgrade, and the other nodes are waiting.

@@ -39,10 +39,6 @@ type identity struct {
 	pruneAt  int                 // size of inbound at which closed connections are dropped
 }
 
-// nodeKeys is an ALPN protocol. Releases up to 0.7.0 present their node key only to a client that offers this protocol,
-// and to a server that names a CA.
-const nodeKeys = "pushfleet-node-keys"
-
 func deriveKey(secret string) (ed25519.PrivateKey, error) {
 	seed, err := hkdf.Key(sha256.New, []byte(secret), nil, "pushfleet nodes: TLS key 1", ed25519.SeedSize)
 	if err != nil {
@@ -176,19 +172,16 @@ func (i *identity) presented() *tls.Certificate {
 // tls is for both sides.
 func (i *identity) tls() *tls.Config {
 	return &tls.Config{
-		MinVersion: tls.VersionTLS13, NextProtos: []string{nodeKeys},
+		MinVersion:           tls.VersionTLS13,
 		InsecureSkipVerify:   true, // the key is checked, not a name or an authority
 		VerifyConnection:     func(s tls.ConnectionState) error { return i.verify(s, nil) },
 		GetClientCertificate: func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return i.presented(), nil },
 		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-			cert := i.presented()
-			c := &tls.Config{
-				MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*cert},
-				ClientAuth: tls.RequireAnyClientCert, ClientCAs: x509.NewCertPool(), SessionTicketsDisabled: true,
+			return &tls.Config{
+				MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*i.presented()},
+				ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
 				VerifyConnection: func(s tls.ConnectionState) error { return i.verify(s, hello.Conn) },
-			}
-			c.ClientCAs.AddCert(cert.Leaf)
-			return c, nil
+			}, nil
 		},
 	}
 }

@@ -9,32 +9,10 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// A node that stops cannot know which release starts next, and without replicas no other node could adapt the streams
-// to an older one. So the files of a stopped store have a portable configuration. The checkpoint keeps the configuration
-// that was in use, and the next start puts it back. An older release replaces the checkpoint, which ends that.
-
-// MakePortable applies Store.Portable to a closed store without replicas. It changes no message.
-func (s *Store) MakePortable() error {
-	return s.eachPortable(func(onDisk, inUse, portable *server.FileStreamInfo) *server.FileStreamInfo {
-		if !sameSettings(onDisk, inUse) { // the checkpoint is outdated
-			return nil
-		}
-		return portable
-	})
-}
-
-// undoPortable must run before a server opens the store.
-func (s *Store) undoPortable() error {
-	return s.eachPortable(func(onDisk, inUse, portable *server.FileStreamInfo) *server.FileStreamInfo {
-		if !sameSettings(onDisk, portable) {
-			return nil
-		}
-		return inUse
-	})
-}
-
-// eachPortable calls choose for each stream that Store.Portable changes, and writes the result unless it is nil.
-func (s *Store) eachPortable(choose func(onDisk, inUse, portable *server.FileStreamInfo) *server.FileStreamInfo) (err error) {
+// undoPortable migrates a store without replicas that release 0.8.0 has stopped. That release gave the streams the
+// configuration of Store.Portable, and kept the configuration in use in the checkpoint. It must run before a server opens
+// the store.
+func (s *Store) undoPortable() (err error) {
 	if s.Portable == nil {
 		return nil
 	}
@@ -49,11 +27,8 @@ func (s *Store) eachPortable(choose func(onDisk, inUse, portable *server.FileStr
 		}
 		onDisk := withSettings(inUse, config)
 		portable := withSettings(inUse, s.Portable(public))
-		if sameSettings(&inUse, &portable) {
-			continue
-		}
-		if chosen := choose(&onDisk, &inUse, &portable); chosen != nil {
-			text, _ = json.Marshal(chosen) // it was JSON before
+		if !sameSettings(&inUse, &portable) && sameSettings(&onDisk, &portable) {
+			text, _ = json.Marshal(&inUse) // it was JSON before
 			err = errors.Join(err, s.Format.RestoreConfig(dir, config.Name, text))
 		}
 	}

@@ -13,10 +13,6 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 )
 
-// catchUpBegins is how long a replica may take to request a restored stream; it repeats a lost request after 5 s.
-// Until then, its leader reports it as current.
-const catchUpBegins = 6 * time.Second
-
 func positionSubject(node string) string { return "push.position." + hex.EncodeToString([]byte(node)) }
 
 // answerPosition reports to other nodes the last sequence number that this replica has of a stream.
@@ -61,10 +57,9 @@ func awaitCluster(ctx context.Context, js jetstream.JetStream) error {
 func awaitCopies(ctx context.Context, js jetstream.JetStream, positions map[string]uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, askMax)
 	defer cancel()
-	began := time.Now()
 	return poll(ctx, func() error {
 		for stream, last := range positions {
-			if err := checkCopies(ctx, js, stream, last, time.Since(began) > catchUpBegins); err != nil {
+			if err := checkCopies(ctx, js, stream, last); err != nil {
 				return fmt.Errorf("%s: %w", stream, err)
 			}
 		}
@@ -72,9 +67,8 @@ func awaitCopies(ctx context.Context, js jetstream.JetStream, positions map[stri
 	})
 }
 
-// checkCopies requests each follower's own position. A follower of release 0.3.0 does not respond, and passes only
-// with trustLeader.
-func checkCopies(ctx context.Context, js jetstream.JetStream, stream string, last uint64, trustLeader bool) error {
+// checkCopies requests each follower's own position.
+func checkCopies(ctx context.Context, js jetstream.JetStream, stream string, last uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, askMax/5)
 	defer cancel()
 	s, err := js.Stream(ctx, stream)
@@ -87,9 +81,6 @@ func checkCopies(ctx context.Context, js jetstream.JetStream, stream string, las
 	}
 	for _, r := range info.Cluster.Replicas {
 		reply, err := js.Conn().RequestWithContext(ctx, positionSubject(r.Name), []byte(stream))
-		if errors.Is(err, nats.ErrNoResponders) && trustLeader && r.Current {
-			continue
-		}
 		if err != nil {
 			return fmt.Errorf("replica %s: %w", r.Name, err)
 		}

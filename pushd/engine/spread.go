@@ -43,7 +43,7 @@ func (in *Integrity) hasSpread(ctx context.Context, c *nats.Conn, stream string,
 			continue
 		}
 		reply, err := c.RequestWithContext(ctx, absentSubject(other.Name), []byte(stream))
-		if errors.Is(err, nats.ErrNoResponders) { // an earlier release
+		if errors.Is(err, nats.ErrNoResponders) { // the node has just stopped
 			continue
 		}
 		if err != nil {

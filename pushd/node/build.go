@@ -227,7 +227,6 @@ func (n *Node) buildBroker() {
 		return
 	}
 	s.Fleet.Others = n.fleet
-	s.Fleet.OrdersBroadcasts = n.fleet.OrdersBroadcasts
 	s.Fleet.DedupWindow = n.knobs.publish.DedupWindow.Get
 	n.fleet.Attach(s.Router, n.publish.NewRelay(), n.publish.Transit)
 	if n.heir == nil { // a successor learns of its peers in Member.Expect, once it has its connections

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"net/http"
 	"os"
 	"time"
 
@@ -46,15 +47,8 @@ func (n *Node) Upgrade(by string, tell func(step string)) (u pushdapi.UpgradeSte
 		return u, errors.New("pushd is the container's first process, so an upgrade would stop the container: start pushd under an init (docker run --init), or replace the container")
 	}
 	binary, _ := handover.Program() // HandOver reports the error
-	if err := errors.Join(upgrade.CheckPath(binary, n.member.Alone()), upgrade.CheckAddress(binary, n.cfg.MovedTo)); err != nil {
+	if err := upgrade.CheckRelease(installedProgram, binary); err != nil {
 		return u, err
-	}
-	undo := func() {}
-	if upgrade.NeedsRollback(binary) {
-		undo, err = n.rollback().Prepare(tell)
-		if err != nil {
-			return u, n.upgradeFailed(err)
-		}
 	}
 	n.checker.Pause(true) // a successor would take a check for a client
 	defer n.checker.Pause(false)
@@ -80,7 +74,6 @@ func (n *Node) Upgrade(by string, tell func(step string)) (u pushdapi.UpgradeSte
 		Done:       func() { close(n.successor.finished) },
 	})
 	if err != nil {
-		undo()
 		return u, n.upgradeFailed(err)
 	}
 	n.admin.EndProbes()
@@ -89,6 +82,17 @@ func (n *Node) Upgrade(by string, tell func(step string)) (u pushdapi.UpgradeSte
 	u.Seconds = time.Since(begin).Seconds()
 	n.log.Info("handed over to the new process", "pid", u.PID, "connections", u.Connections, "silence_s", u.SilenceSeconds, "took_s", u.Seconds)
 	return u, nil
+}
+
+const installedProgram = "the installed pushd"
+
+// restart is lifecycle.Restarter.Request, unless the installed program is too old to continue with this node's state.
+func (n *Node) restart(ctx context.Context, by string, dry bool) error {
+	binary, _ := handover.Program() // Request reports the error
+	if err := upgrade.CheckRelease(installedProgram, binary); err != nil {
+		return &pushdapi.Error{Status: http.StatusConflict, Code: "restart", Message: err.Error()}
+	}
+	return n.restarter.Request(ctx, by, dry)
 }
 
 // upgradeFailed records the error, because a signal has no caller to return it to.
@@ -163,7 +167,7 @@ func NewSuccessor(cfg config.Config, log *slog.Logger, links []*handover.Link) (
 // takeOver gets the connections of the predecessor. If it fails, the predecessor continues unchanged.
 func (n *Node) takeOver() error {
 	prepare := func() error {
-		if err := upgrade.CheckPath(fmt.Sprintf("/proc/%d/exe", os.Getppid()), n.member.Alone()); err != nil {
+		if err := upgrade.CheckRelease("the running pushd", fmt.Sprintf("/proc/%d/exe", os.Getppid())); err != nil {
 			return err
 		}
 		wanted := ports.Configured(&n.cfg)

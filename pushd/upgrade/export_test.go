@@ -10,7 +10,7 @@ import (
 
 // Precopy begins a transfer over the given links, without a process.
 func Precopy(c Config, talk, messages *handover.Link, loops ...*handover.Link) (*successor, error) {
-	s := &successor{Config: c, talk: talk, messages: messages, loops: loops, reads: handover.Format}
+	s := &successor{Config: c, talk: talk, messages: messages, loops: loops}
 	return s, s.precopy()
 }
 

@@ -63,7 +63,6 @@ type successor struct {
 	rings    *router.Precopy // likewise
 	untrack  func()          // ends the fleet's tracking of changes; nil without a fleet
 	took     bool            // it has written KindTook
-	reads    int             // the handover format that it reads
 	left     atomic.Bool     // the switch is complete
 }
 
@@ -133,13 +132,7 @@ func (s *successor) await(want handover.Kind) error {
 	s.took = s.took || err == nil && k == handover.KindTook
 	switch {
 	case err == nil && k == want:
-		if k != handover.KindReady {
-			return nil
-		}
-		ready := readyRecord{format: s.reads}
-		err = ready.Decode(record)
-		s.reads = ready.format
-		return err
+		return nil
 	case err == nil && k == handover.KindFail:
 		return handover.FailureOf(record)
 	case errors.Is(err, io.EOF):
@@ -281,7 +274,7 @@ func (s *successor) handOverRest() (*frozen, error) {
 // precopy sends all connections, replay buffers, group logs and last values while they are in use, so that only
 // their later changes have to be sent during the switch.
 func (s *successor) precopy() error {
-	s.out = slab.NewOutgoing(s.Shared.Messages, s.messages, s.reads)
+	s.out = slab.NewOutgoing(s.Shared.Messages, s.messages)
 	s.talk.Before = s.out.Flush
 	s.rings = s.Shared.Router.NewPrecopy(s.talk, s.out)
 	if s.Fleet != nil {
@@ -306,7 +299,7 @@ func (s *successor) precopy() error {
 			if failed = err; err == nil {
 				link := &handover.Link{FD: fd}
 				link.Patience(switchTimeout)
-				done = w.Table.HandOverAhead(link, s.out, s.reads)
+				done = w.Table.HandOverAhead(link, s.out)
 			}
 		})
 		if err = errors.Join(err, failed); err != nil {
@@ -342,7 +335,7 @@ func (s *successor) precopy() error {
 }
 
 func (s *successor) precopyEmptyGroups(spend func(handover.Work)) error {
-	if s.Fleet == nil || s.reads < handover.FormatGroupRounds {
+	if s.Fleet == nil {
 		return nil
 	}
 	return s.Fleet.SendEmptyGroups(s.talk, spend)
@@ -351,9 +344,6 @@ func (s *successor) precopyEmptyGroups(spend func(handover.Work)) error {
 // catchUp sends the latest changes of groups, and waits until the successor has applied all records so far.
 // Otherwise clients would wait for that backlog during the switch.
 func (s *successor) catchUp() error {
-	if s.reads < handover.FormatGroupRounds {
-		return nil
-	}
 	s.talk.Patience(switchTimeout)
 	if err := s.precopyEmptyGroups(handover.Unpaced); err != nil {
 		return err

@@ -2,7 +2,6 @@ package upgrade
 
 import (
 	"context"
-	"fmt"
 	"os/exec"
 	"strings"
 	"time"
@@ -13,18 +12,8 @@ import (
 // versionTimeout limits the wait for another binary's version.
 const versionTimeout = 10 * time.Second
 
-// CheckPath refuses a switch from or to a binary that cannot link to this release, unless the node is
-// alone. Release 0.2.0 does not state its version during a handover, so the binary is asked for it.
-func CheckPath(binary string, alone bool) error {
-	if alone {
-		return nil
-	}
-	version := versionOf(binary)
-	if build.CanLink(version, build.Version) {
-		return nil
-	}
-	return fmt.Errorf("pushd %s and %s cannot run in one fleet: switch all nodes to release 0.3.0 first", version, build.Version)
-}
+// CheckRelease refuses a switch from or to a binary of a release before build.Oldest. who names the binary.
+func CheckRelease(who, binary string) error { return build.Check(who, versionOf(binary)) }
 
 // versionOf returns "" for a binary that does not run, which the handover reports.
 func versionOf(binary string) string {

@@ -4,7 +4,7 @@ package upgrade
 //
 //handover:record
 type readyRecord struct {
-	format int `handover:"1"` // that the successor reads
+	format int `handover:"1"` // that the successor reads; release 0.8.0 waits for it
 }
 
 // knobRecord is a KindKnob record.

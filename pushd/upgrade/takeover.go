@@ -69,7 +69,7 @@ func (p *Predecessor) TakeOver(c Config, steps Steps) (err error) {
 		return err
 	}
 	passes("new-ready")
-	p.c.Shared.Router.BeginTakeOver(p.MarksStaying)
+	p.c.Shared.Router.BeginTakeOver()
 	in := slab.NewIncoming(p.c.Shared.Messages)
 	took, ours := make(chan struct{}), false
 	defer func() {

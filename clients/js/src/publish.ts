@@ -70,7 +70,7 @@ const atOnce = 500; // in one request
 const bytesAtOnce = 200 << 10; // in one request; nginx allows 1 MiB by default
 const patienceMs = 45_000; // nodes know an id for a minute
 const mismatch = "the node's results belong to other messages, so a proxy has changed the request, and the message may have arrived damaged: " +
-  "upgrade the nodes to a release after 0.5.0";
+  "make the proxy pass request bodies on unchanged";
 
 interface Waiting {
   line: string;

@@ -225,9 +225,6 @@ class Rooms {
 
   readonly frame = (frame: Frame): void => {
     const { type, user = "", info } = frame, group = this.groups.get(frame.group ?? "");
-    // Older nodes send no store_seq. Only a group's stored messages have a position, which has the form EPOCH-N-USER-GROUPS.
-    const storeSeq = Number(frame.pos?.split("-")[3]);
-    if (!type && frame.group && storeSeq && !this.#polls) frame.storeSeq ??= storeSeq;
     if (type === "hello") {
       this.ids.unshift(`${frame.epoch}/${frame.conn}`);
       this.ids.splice(idsMax);

@@ -27,9 +27,6 @@ func (f *Fleet) AskLogs(group, from string, query []byte, cut func(), done func(
 	return true
 }
 
-// OrdersBroadcasts is described at routing.Node.
-func (f *Fleet) OrdersBroadcasts() bool { return !f.linked.Load() || f.core.OrdersBroadcasts() }
-
 // LossDelay is described at grouplog.Peers.
 func (f *Fleet) LossDelay() time.Duration { return f.Knobs.Silence.Get() + routing.TickEvery }
 

@@ -16,7 +16,7 @@ const (
 	fieldGiven
 	fieldGroupLog // a query of package grouplog instead
 	fieldOldest   // in an offer: the first position of a group's log
-	fieldFollowed // release 0.4.0 names each followed group
+	_
 	fieldFollower
 	fieldResumesBroadcasts
 )
@@ -166,7 +166,7 @@ func decodeQuery(query []byte) (q replay.Request) {
 			q.After = uint32(r.Uint)
 		case fieldGroup:
 			q.Groups = append(q.Groups, r.Text())
-		case fieldFollowed, fieldFollower:
+		case fieldFollower:
 			q.Follower = true
 		case fieldResumesBroadcasts:
 			q.ResumesBroadcasts = true

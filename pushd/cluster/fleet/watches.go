@@ -18,7 +18,7 @@ const (
 	watchesPerOffer = 4096
 )
 
-// Fields inside fieldOfferWatch, besides fieldGroup. Release 0.4.0 reads them as a query without a user, and skips that.
+// Fields inside fieldOfferWatch, besides fieldGroup.
 const (
 	fieldWatchSeen  = iota + 16 // the tag of the group's last message; see routing.GroupMessage
 	fieldWatchEpoch             // of each watch, followed by its times

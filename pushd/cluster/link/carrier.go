@@ -7,7 +7,7 @@ import "encoding/binary"
 //
 //	kindFragment (1) | 0 (1) | fleet tag (2) | number of the frame (4) | offset (4) | frame size (4)
 const (
-	kindFragment = 2 // in the place of a frame's version, so earlier releases drop it
+	kindFragment = 2 // in the place of a frame's version
 	fragmentHead = 16
 	tagAt        = 2
 
@@ -24,7 +24,7 @@ type Sender struct {
 }
 
 // Put marks a frame with a fleet's tag and sends it, in fragments if it has more than limit bytes.
-// The tag 0 is that of earlier releases; a limit of 0 means none.
+// The tag 0 stands for any fleet, and a limit of 0 for none.
 func (s *Sender) Put(frame []byte, tag uint16, limit int) error {
 	le := binary.LittleEndian
 	le.PutUint16(frame[tagAt:], tag)

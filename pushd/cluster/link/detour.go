@@ -15,7 +15,7 @@ import (
 //
 //	kindEnvelope (1) | leg (1) | fleet tag (2) | length of the name (2) | name | frame
 const (
-	kindEnvelope = 3 // in the place of a frame's version, so earlier releases drop it
+	kindEnvelope = 3 // in the place of a frame's version
 	envelopeHead = 6
 
 	legToThird   = 0 // the name is the receiver's
@@ -33,7 +33,6 @@ type detour struct {
 	chosenAt time.Time // when via was chosen, or last brought a frame
 	probedAt time.Time // the last probe of the direct path
 	directAt time.Time // the last frame that came directly
-	capable  bool      // the peer reads envelopes
 	running  bool      // writeDetour is running
 	wake     chan struct{}
 
@@ -63,14 +62,14 @@ func (l *Link) Detoured() time.Duration {
 func (l *Link) canCarry() bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.state == up && l.detour.capable && l.detour.via == nil && !l.late(l.now())
+	return l.state == up && l.detour.via == nil && !l.late(l.now())
 }
 
 // tryNextPath chooses another third node if the peer is late. The caller must not hold the lock.
 func (l *Link) tryNextPath() {
 	l.mu.Lock()
 	now, previous := l.now(), l.detour.via
-	due := l.late(now) && now.Sub(l.detour.chosenAt) >= l.detourAfter() && (l.detour.capable || l.state != up)
+	due := l.late(now) && now.Sub(l.detour.chosenAt) >= l.detourAfter()
 	l.mu.Unlock()
 	if !due || l.c.Mesh == nil {
 		return
@@ -107,7 +106,6 @@ func (l *Link) setPath(via *Link, now time.Time) {
 // notePath is called for each frame of the peer. via is nil if the frame came directly.
 func (l *Link) notePath(h *head, via *Link, now time.Time) {
 	d := &l.detour
-	d.capable = h.flags&flagEnvelopes != 0
 	if via != nil {
 		l.setPath(via, now)
 		return
@@ -117,7 +115,7 @@ func (l *Link) notePath(h *head, via *Link, now time.Time) {
 		notify(l.wake)
 	}
 	d.directAt = now
-	if d.via != nil && (h.flags&flagDirect != 0 || !d.capable) {
+	if d.via != nil && h.flags&flagDirect != 0 {
 		l.setPath(nil, now)
 	}
 }

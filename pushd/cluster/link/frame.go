@@ -16,9 +16,9 @@ const (
 	flagResend    = 1 << 0 // the frames after ack are missing
 	flagClose     = 1 << 1 // the sender closes the link, and has handled no frame after ack
 	flagSuccessor = 1 << 2 // with flagClose: another process takes over
-	flagQuiet     = 1 << 3 // always set; a frame without it is from release 0.2.0, and is refused
+	flagQuiet     = 1 << 3 // always set, because release 0.8.0 refuses a frame without it
 	flagProbe     = 1 << 4 // respond at once
-	flagEnvelopes = 1 << 5 // the sender reads envelopes; release 0.3.0 does not
+	flagEnvelopes = 1 << 5 // always set, because release 0.8.0 sends no envelopes otherwise
 	flagDirect    = 1 << 6 // the sender has just had a frame of the receiver on the direct path
 )
 
@@ -63,7 +63,7 @@ func (h *head) frame(records []byte) []byte {
 
 // parse takes a frame apart and makes sure that its records are whole.
 func parse(b []byte) (h head, records []byte, err error) {
-	if len(b) < headSize || b[0] != version || b[1]&flagQuiet == 0 {
+	if len(b) < headSize || b[0] != version {
 		return h, nil, errFrame
 	}
 	le := binary.LittleEndian

@@ -31,7 +31,7 @@ func (st *statuses) reportAgreement(now time.Duration) {
 		return
 	}
 	if slices.ContainsFunc(st.sorted, func(p *peer) bool {
-		return p != st.self && (!p.current || !st.live.has(p.slot) || p.digest != st.digest)
+		return p != st.self && (!p.greeted || !st.live.has(p.slot) || p.digest != st.digest)
 	}) {
 		return
 	}

@@ -64,10 +64,6 @@ func (n *Node) Delivered(t Ticket, results []message.Outcome, counts *Counts) {
 // SteadyFor returns the time since this node last had to repeat a subscription, to a new owner or over a new link.
 func (n *Node) SteadyFor(name partition.Name) time.Duration { return n.gateway.steadyFor(name) }
 
-// OrdersBroadcasts reports whether all reachable members send their broadcasts through one owner. Unlike the other
-// methods, it may be called from any goroutine.
-func (n *Node) OrdersBroadcasts() bool { return !n.unorderedBroadcasts.Load() }
-
 // LastGroupMessages returns the last known broadcast, followed by the last message for each of some groups.
 func (n *Node) LastGroupMessages(groups []partition.Name) []GroupMessage {
 	return n.gateway.lastGroupMessages(groups)

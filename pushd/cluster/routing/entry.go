@@ -20,7 +20,6 @@ type entry struct {
 	losses    *losses
 	isolation *isolation
 	ids       *recentIDs
-	previous  *previousRelease
 
 	number       uint64         // of the last message
 	publications list.List      // of *publication, the oldest first
@@ -130,7 +129,7 @@ func (en *entry) forward(p *publication, messages []Message) {
 			continue
 		}
 		id := m.To.Partition()
-		m.rerouted = m.rerouted || en.previous.wasAbandoned(id) || !allLive && en.routes.homeOf(id).state.Down()
+		m.rerouted = m.rerouted || !allLive && en.routes.homeOf(id).state.Down()
 		if m.needsOneOrder() {
 			en.gateway.followArrivedNow()
 		}

@@ -385,9 +385,7 @@ func (gw *gateway) onDeliver(from *peer, b *Batch) {
 			t.skipped = append(t.skipped, skipped{i, gw.resultOfRepeat(&m)})
 			continue
 		}
-		if b.floor != 0 || m.rerouted {
-			seen.add(&m, from, now)
-		}
+		seen.add(&m, from, now)
 		if m.rerouted && gw.isDetour(m.To.Partition(), from) {
 			gw.noteDetour(m.To.Partition(), from, now)
 		}
@@ -439,10 +437,6 @@ func (gw *gateway) resultOfRepeat(m *Message) message.Outcome {
 }
 
 func (gw *gateway) delivered(t Ticket, results []message.Outcome, counts *Counts) {
-	if t.singles != nil {
-		gw.send(t.from, outcomeRecord(t.singles, results, counts), true)
-		return
-	}
 	for _, s := range t.skipped {
 		results = slices.Insert(results, s.index, s.result)
 	}

@@ -21,25 +21,19 @@ func (n *Node) exportLosses() (records [][]byte) {
 	for _, p := range n.sorted {
 		m := n.losses.pending(p)
 		n.entry.markEndangered(&m, p)
-		records = append(records, n.losses.exportMarkers(p, m)...)
+		records = append(records, n.losses.exportMarkers(p, m))
 	}
 	return append(records, n.losses.exportStatus(n.isolation.active()))
 }
 
-func (ls *losses) exportMarkers(p *peer, m markers) (records [][]byte) {
-	if p != ls.self && !p.state.Left() && (p.state.Down() || m.count() > 0) {
-		w := writer{kindMissed} // for release 0.3.0; the next record replaces it
-		w.text(p.Name)
-		w.text(p.Epoch)
-		records = append(records, w)
-	}
+func (ls *losses) exportMarkers(p *peer, m markers) []byte {
 	now := ls.host.Now()
 	w := writer{kindMarkers}
 	w.text(p.Name)
 	w.time(p.outage.failedAt, now)
 	w.time(p.outage.downAt, now)
 	m.write(&w, now)
-	return append(records, w)
+	return w
 }
 
 func (ls *losses) exportStatus(isolated bool) []byte {
@@ -101,8 +95,6 @@ func (n *Node) Import(record []byte) error {
 	}
 	r := newReader(record[1:])
 	switch record[0] {
-	case kindMissed:
-		n.losses.importMissed(r)
 	case kindMarkers:
 		n.losses.importMarkers(r)
 	case kindStatus:
@@ -121,14 +113,6 @@ func (n *Node) Import(record []byte) error {
 		return ErrRecord
 	}
 	return nil
-}
-
-// importMissed marks all receivers of a gateway, because the record has no names.
-func (ls *losses) importMissed(r *reader) {
-	now := ls.host.Now()
-	state := peerLosses{outage: outage{now, now}}
-	state.markers.addName(0, now)
-	ls.inherited[r.Text()] = state
 }
 
 func (ls *losses) importMarkers(r *reader) {

@@ -7,14 +7,10 @@ import (
 
 // greeting is the state of the hello records between this node and a member.
 type greeting struct {
-	previous   bool          // it runs release 0.3.0
-	current    bool          // it runs a later release, and has stated its epoch itself: the keepers may be down
+	greeted    bool          // its hello has arrived, and has stated its epoch: the keepers may be down
+	tooOld     bool          // its last hello was that of a release before build.Oldest
 	unmet      bool          // it may still rely on the subscriptions of this node's previous process
 	upgradedAt time.Duration // when its successor process responded
-
-	announcesSharing   bool // it runs release 0.5.0 or later; see sharing
-	broadcastsDirectly bool // it runs release 0.6.0 or earlier, whose broadcasts pass through no owner
-	answersBounces     bool // it runs a release after 0.7.0; see awaitBounce
 
 	firstHello, helloSent, helloReceived uint64 // serials
 }
@@ -23,30 +19,21 @@ type greeting struct {
 type hello struct {
 	serial      uint64
 	outage      outage // of the sender's previous stream
-	current     bool   // false for release 0.3.0, which sends neither its epoch nor outage.downAt
 	epoch       string
-	outnumbered bool // see peer
-
-	announcesSharing bool
-	shared           []byte // a partition.Set
-	ordersBroadcasts bool
-	answersBounces   bool
+	outnumbered bool   // see peer
+	shared      []byte // a partition.Set
 }
 
+// readHello fails for the hello of a release before build.Oldest, which is shorter.
 func readHello(r *reader, now time.Duration) hello {
 	h := hello{serial: r.Uint(), outage: outage{failedAt: r.time(now)}}
-	r.Text() // the receiver's epoch, for release 0.3.0
-	h.current = r.More()
-	h.outage.downAt = h.outage.failedAt
-	if h.current {
-		h.epoch, h.outage.downAt, h.outnumbered = r.Text(), r.time(now), r.Bool()
-	}
-	h.announcesSharing = r.More()
-	if h.announcesSharing {
-		h.shared = r.Bytes()
-	}
-	h.ordersBroadcasts = r.More() && r.Bool()
-	h.answersBounces = r.More() && r.Bool()
+	r.Text() // unused
+	h.epoch = r.Text()
+	h.outage.downAt = r.time(now)
+	h.outnumbered = r.Bool()
+	h.shared = r.Bytes()
+	r.Bool()
+	r.Bool()
 	return h
 }
 
@@ -58,13 +45,13 @@ func (n *Node) greet(p *peer) {
 	w, now := writer{kindHello}, n.host.Now()
 	w.uint(p.helloSent)
 	w.time(p.outage.failedAt, now)
-	w.text(p.Epoch)
+	w.text("") // unused
 	w.text(n.self.Epoch)
 	w.time(p.outage.downAt, now)
 	w.bool(p.outnumbered)
 	w.bytes(n.sharing.ownBytes())
-	w.bool(true) // ordersBroadcasts
-	w.bool(true) // answersBounces
+	w.bool(true) // release 0.8.0 takes a node without these two flags for an older one
+	w.bool(true)
 	n.send(p, w, true)
 	n.statuses.greet(p)
 	p.outage, p.outnumbered = outage{}, false
@@ -75,26 +62,21 @@ func (n *Node) greet(p *peer) {
 func (n *Node) onHello(from *peer, r *reader) {
 	now := n.host.Now()
 	h := readHello(r, now)
-	if r.Failed() {
+	from.tooOld = r.Failed()
+	if from.tooOld {
+		n.shutOut(from)
 		return
 	}
 	n.isolation.noticeAbsence()
 	failed := h.outage.failedAt != 0
-	if h.current {
-		if failed && h.epoch == from.Epoch {
-			n.isolation.noteSurvivor()
-		}
-		if h.outnumbered {
-			n.isolation.noteOutnumbered(from, h.outage)
-		}
-		n.setEpoch(from, h.epoch)
-	} else if !from.previous { // it has skipped the markers in the current form
-		from.requeueMarkers()
+	if failed && h.epoch == from.Epoch {
+		n.isolation.noteSurvivor()
 	}
-	from.current, from.previous = h.current, !h.current
-	from.announcesSharing = h.announcesSharing
-	from.broadcastsDirectly = !h.ordersBroadcasts
-	from.answersBounces = h.answersBounces
+	if h.outnumbered {
+		n.isolation.noteOutnumbered(from, h.outage)
+	}
+	n.setEpoch(from, h.epoch)
+	from.greeted = true
 	n.sharing.merge(h.shared)
 	n.losses.markOutdated(from, h.outage)
 	from.outdated = outage{}
@@ -111,6 +93,13 @@ func (n *Node) onHello(from *peer, r *reader) {
 		n.failRequests(func(q *request) bool { return q.to == from })
 		n.greet(from)
 	}
+}
+
+// shutOut treats a member like one that has stopped, until its link comes up with a process that this node can read.
+func (n *Node) shutOut(p *peer) {
+	n.view.SetLeft(p.state, true)
+	n.owner.forgetGateway(p)
+	n.Down(p.Name, 0)
 }
 
 func (n *Node) onConfirm(from *peer, r *reader) {

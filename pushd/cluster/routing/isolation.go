@@ -16,9 +16,8 @@ import (
 // isolation decides whether this gateway can show that it has missed nothing.
 type isolation struct {
 	*peers
-	gateway  *gateway
-	routes   *routes
-	previous *previousRelease
+	gateway *gateway
+	routes  *routes
 
 	episode     *episode      // nil while no confirmations are needed
 	goneAt      time.Duration // when a member last restarted or was removed without a graceful stop
@@ -147,7 +146,7 @@ func (is *isolation) check(now, silence time.Duration) {
 		if is.unmet == 0 && (!waiting || now-e.lastAt >= 2*silence) {
 			is.end(e.unconfirmed || waiting || len(e.strangers) > 0, silence)
 		}
-	case !e.ownFault && !e.outnumbered && !is.incomplete && !is.previous.mixed():
+	case !e.ownFault && !e.outnumbered && !is.incomplete:
 		// The keepers list this node, and the other half is no majority. So that half reports no success.
 	case now-max(completeUntil, e.gapAt) >= isolationMax(silence):
 		is.gapSince(e.gapAt) // each receiver gets one, so the last survivor of a fleet keeps working
@@ -170,7 +169,7 @@ func (is *isolation) collectProofs(now, silence time.Duration) time.Duration {
 		}
 		until = min(until, p.proof.until)
 	}
-	if !e.unconfirmed && len(e.strangers)+len(e.dropped) == 0 && !is.previous.mixed() {
+	if !e.unconfirmed && len(e.strangers)+len(e.dropped) == 0 {
 		e.completeUntil = max(e.completeUntil, until)
 	}
 	return max(e.began, e.completeUntil)
@@ -180,7 +179,7 @@ func (p *peer) owesConfirmation() bool { return p.confirmed < p.awaited && !p.st
 
 func (is *isolation) end(unconfirmed bool, silence time.Duration) {
 	switch e := is.episode; {
-	case unconfirmed && e.ownFault, e.gapAt != 0 && (unconfirmed || is.previous.mixed()):
+	case unconfirmed && (e.ownFault || e.gapAt != 0):
 		is.gapSince(always)
 	case unconfirmed && e.outnumbered:
 		is.gapSince(e.began - 2*silence)
@@ -225,7 +224,7 @@ func (is *isolation) noteNew(p *peer) {
 // noteEpoch is called when a member's epoch changes. Without keepers, a node that was dropped returns with the
 // epoch of its saved entry. If the members had reported only the new epoch, the awaited run has not ended.
 func (is *isolation) noteEpoch(p *peer) {
-	if p.current || p.reportedEpoch != hashEpoch(p.Epoch) {
+	if p.greeted || p.reportedEpoch != hashEpoch(p.Epoch) {
 		is.noteGone(p)
 	}
 }

@@ -14,8 +14,7 @@ import (
 // losses creates and sends the markers for gateways. The markers themselves belong to their gateway's peer.
 type losses struct {
 	*peers
-	gateway  *gateway
-	previous *previousRelease
+	gateway *gateway
 
 	relied    table[recentNames] // messages that went only to the subscribed gateways
 	routedAt  time.Duration      // the last message that this node has sent out or lost
@@ -111,7 +110,6 @@ func (ls *losses) markLost(gateway *peer, messages []Message) {
 	for i := range messages {
 		gateway.markers.addName(messages[i].To, ls.routedAt)
 	}
-	ls.previous.noteLoss(gateway)
 	ls.sendMarkers(gateway)
 }
 
@@ -244,13 +242,9 @@ func (ls *losses) sendMarkers(to *peer) {
 	}
 	m := to.markers
 	to.markers = markers{}
-	if to.previous {
-		ls.send(to, appendMissed(writer{kindMissed}, &m), true)
-	} else {
-		w := writer{kindMarkers}
-		m.write(&w, ls.host.Now())
-		ls.send(to, w, true)
-	}
+	w := writer{kindMarkers}
+	m.write(&w, ls.host.Now())
+	ls.send(to, w, true)
 	to.sentMarkers = append(to.sentMarkers, sentMarkers{m, ls.gateway.askToConfirm(to)})
 }
 

@@ -37,7 +37,7 @@ func (n *Node) SetMembers(members []Member) {
 		if p := n.byName[m.Name]; p != nil && p != n.self && p.Link == m.Link {
 			p.Region, changed = m.Region, changed || p.Region != m.Region
 			stays[p] = true
-			if !p.current {
+			if !p.greeted {
 				n.setEpoch(p, m.Epoch)
 			}
 		} else if p != nil && p != n.self { // it has another address
@@ -128,9 +128,6 @@ func (n *Node) classify(p *peer) {
 	n.gateways.put(p.slot, !p.state.Left())
 	n.live.put(p.slot, !p.state.Left() && !p.state.Down())
 	n.revision++
-	n.previous.noteRelease(p)
-	n.directBroadcasters.put(p.slot, p.broadcastsDirectly)
-	n.unorderedBroadcasts.Store(n.directBroadcasters.intersects(n.live))
 	n.routes.markStale()
 	n.host.Wake()
 }
@@ -178,7 +175,6 @@ func (n *Node) Down(name string, age time.Duration) {
 		p.noteOutage(outage{max(1, n.host.Now()-age), n.host.Now()})
 		n.classify(p)
 		n.isolation.noteDown(p)
-		n.previous.reportCutOff(p)
 		n.owner.leaveRooms(p)
 		n.reroute()
 		n.fail(p)
@@ -207,7 +203,6 @@ func (n *Node) SetOwning(owning bool) {
 func (n *Node) Leave() {
 	n.abandonAll()
 	n.advanceMoves()
-	n.previous.tellWitnesses()
 	n.view.SetLeft(n.self.state, true)
 	n.statuses.broadcast()
 }

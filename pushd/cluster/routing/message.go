@@ -62,7 +62,7 @@ type Batch struct {
 	origin       uint64 // the process that accepted the messages
 	sent, routed uint64 // see Source; only a deliver record has routed
 
-	// Release 0.3.0 neither sets these nor passes them on. They travel in the flags of the first message.
+	// These travel in the flags of the first message.
 	floor   uint64 // the entry node has an outcome for all messages with a lower number
 	drained bool   // the entry node has no other flight at this owner
 }
@@ -72,7 +72,7 @@ const (
 	flagRerouted
 	flagEverywhere
 	flagDrained
-	flagReroutedBroadcast // releases up to 0.6.0 cannot handle flagRerouted on a broadcast
+	flagReroutedBroadcast // release 0.8.0 sends it in place of flagRerouted
 
 	floorShift = 5 // the bits from here on are 1 + the distance from the floor to the message's number
 )
@@ -118,9 +118,7 @@ func (b *Batch) appendRecord(w writer, kind byte, which []int) []byte {
 		if m.ID != 0 && kind == kindPublish {
 			flags |= flagID
 		}
-		if m.rerouted && m.To == 0 {
-			flags |= flagReroutedBroadcast
-		} else if m.rerouted {
+		if m.rerouted {
 			flags |= flagRerouted
 		}
 		if m.Everywhere {

@@ -33,12 +33,12 @@
 //   - recall.go, repeats.go and replay/imported.go fetch a replay buffer at one point in the user's order.
 //   - online.go and backup.go generate the fleet-wide online events.
 //   - presence.go merges the member lists, of which each gateway keeps a copy (package roster).
-//   - previous.go has the records for the previous release.
 package routing
 
 import (
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/build"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/view"
 	"github.com/pushfleet/pushfleet/pushd/message"
@@ -110,7 +110,6 @@ type Node struct {
 	routes    routes
 	statuses  statuses
 	rooms     rooms
-	previous  previousRelease
 	*peers
 }
 
@@ -122,16 +121,16 @@ func New(name, epoch string, seed uint64, v *view.View, host Host) *Node {
 	n := &Node{peers: ps}
 	n.sharing = sharing{peers: ps, entry: &n.entry, requests: &n.requests, statuses: &n.statuses, all: &partition.Set{}}
 	n.entry = entry{peers: ps, isolation: &n.isolation, losses: &n.losses, gateway: &n.gateway, requests: &n.requests, ids: &n.ids,
-		routes: &n.routes, statuses: &n.statuses, previous: &n.previous, unanswered: map[uint32]int{}}
+		routes: &n.routes, statuses: &n.statuses, unanswered: map[uint32]int{}}
 	n.owner = owner{peers: ps, losses: &n.losses, gateway: &n.gateway, requests: &n.requests, ids: &n.ids,
-		routes: &n.routes, rooms: &n.rooms, previous: &n.previous, steadyFor: v.SteadyFor}
+		routes: &n.routes, rooms: &n.rooms, steadyFor: v.SteadyFor}
 	n.backups = backups{peers: ps, online: &n.online, copies: map[string]*userCopy{}}
 	n.online = onlineUsers{peers: ps, gateway: &n.gateway, requests: &n.requests, routes: &n.routes,
 		online: map[string]struct{}{}, turns: map[string]*turn{}}
 	n.recalls = recalls{peers: ps, isolation: &n.isolation, gateway: &n.gateway, requests: &n.requests, routes: &n.routes,
 		active: map[uint64]*Recall{}, uncut: map[partition.Name][]*Recall{}}
-	n.isolation = isolation{peers: ps, gateway: &n.gateway, routes: &n.routes, previous: &n.previous}
-	n.losses = losses{peers: ps, gateway: &n.gateway, previous: &n.previous, inherited: map[string]peerLosses{}}
+	n.isolation = isolation{peers: ps, gateway: &n.gateway, routes: &n.routes}
+	n.losses = losses{peers: ps, gateway: &n.gateway, inherited: map[string]peerLosses{}}
 	n.gateway = gateway{peers: ps, routes: &n.routes, repeats: repeats{}, local: map[partition.ID]*subscriptions{},
 		lastToGroup: map[partition.ID]GroupMessage{}, troubleAt: map[partition.ID]time.Duration{}, detours: map[partition.ID]lastArrival{}}
 	n.requests = requests{peers: ps, routes: &n.routes, open: map[uint64]*request{}}
@@ -139,10 +138,8 @@ func New(name, epoch string, seed uint64, v *view.View, host Host) *Node {
 	n.routes = routes{peers: ps, statuses: &n.statuses, owners: make([]slot, partition.Count)}
 	n.statuses = statuses{peers: ps}
 	n.rooms = rooms{peers: ps, dirty: map[*room]bool{}}
-	n.previous = previousRelease{peers: ps, abandonedAt: map[partition.ID]time.Duration{}}
 	n.self = n.addPeer(Member{Name: name, Epoch: epoch}, &view.Member{})
-	n.self.current, n.self.owning, n.self.owned = true, true, partition.Count
-	n.self.announcesSharing = true
+	n.self.greeted, n.self.owning, n.self.owned = true, true, partition.Count
 	n.membersChanged()
 	return n
 }
@@ -150,18 +147,18 @@ func New(name, epoch string, seed uint64, v *view.View, host Host) *Node {
 // Receive handles a record from another node, and keeps it.
 func (n *Node) Receive(from string, record Record) error {
 	p := n.byName[from]
-	if p == nil || record.kind == 0 {
+	if p == nil || record.kind == 0 || p.tooOld && record.kind != kindHello {
 		return nil
 	}
-	if record.kind != kindSingle {
-		n.previous.deliverSingles()
+	err := n.handle(p, record)
+	if p.tooOld {
+		return build.TooOld("the node " + from)
 	}
-	return n.handle(p, record)
+	return err
 }
 
 // Flush does the work that earlier calls have collected. Call it after each series of calls.
 func (n *Node) Flush() {
-	n.previous.deliverSingles()
 	for {
 		n.entry.release()
 		n.gateway.sendSubscriptions()

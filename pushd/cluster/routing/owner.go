@@ -18,7 +18,6 @@ type owner struct {
 	losses    *losses
 	ids       *recentIDs
 	rooms     *rooms
-	previous  *previousRelease
 	steadyFor func(now time.Duration) time.Duration // see view.View
 
 	parts     table[*part] // partitions that a gateway follows here
@@ -228,8 +227,8 @@ func (ow *owner) onPublish(from *peer, b *Batch) {
 	f := &fanOut{from: from, batch: b, waiting: 1}
 	// An earlier flight may have been lost with this node's previous process, and must not be overtaken.
 	// An answer without results makes the entry node send both again.
-	from.inOrder = from.inOrder || f.batch.drained || ow.previous.mixed()
-	if !from.inOrder && f.batch.floor != 0 {
+	from.inOrder = from.inOrder || f.batch.drained
+	if !from.inOrder {
 		ow.sendAnswer(from, &Answer{Serial: f.batch.Serial}, true)
 		return
 	}
@@ -311,22 +310,18 @@ func (ow *owner) targetsOf(m *Message, trusting bool, now time.Duration) []slot 
 func (ow *owner) deliverAt(gateway *peer, f *fanOut, which []int) {
 	done := func(a *Answer) {
 		defer ow.partDone(f)
-		switch {
-		case a != nil:
-			f.answer.Counts.add(&a.Counts)
-		case f.batch.floor != 0:
+		if a == nil {
 			ow.bounce(f, gateway, which)
 			return
-		default: // the entry node runs release 0.3.0
-			ow.losses.markLost(gateway, pick(f.batch.Messages, which))
 		}
+		f.answer.Counts.add(&a.Counts)
 		for k, i := range which {
 			f.answer.Results[i] |= a.result(k)
 		}
 	}
 	f.waiting++
 	switch {
-	case gateway.state.Down() || f.batch.floor != 0 && f.from.bypassed.has(gateway.slot):
+	case gateway.state.Down() || f.from.bypassed.has(gateway.slot):
 		done(nil)
 	case gateway != ow.self && gateway.Link.Full():
 		ow.losses.markLost(gateway, pick(f.batch.Messages, which))

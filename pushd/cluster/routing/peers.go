@@ -3,7 +3,6 @@ package routing
 import (
 	"cmp"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/view"
@@ -12,7 +11,7 @@ import (
 // Member is another node of the fleet.
 type Member struct {
 	Name   string
-	Epoch  string // differs after a restart, but not after a live upgrade; see peer.current
+	Epoch  string // differs after a restart, but not after a live upgrade; see greeting.greeted
 	Region string // see SetRegions
 	Link   Link
 }
@@ -84,9 +83,6 @@ type peers struct {
 	expected   bool          // see ExpectMembers
 	expecting  bool          // members are expected, but there are none
 	expectedBy time.Duration // while expecting, logins wait for the members until then
-
-	directBroadcasters  set         // see greeting.broadcastsDirectly
-	unorderedBroadcasts atomic.Bool // one of them is reachable
 }
 
 func (ps *peers) nextSerial() uint64 {

@@ -3,7 +3,7 @@ package routing
 import "errors"
 
 // A record is its kind, followed by the listed values. Numbers are uvarints, names 8 bytes, and a
-// text has its length in front. A receiver skips unknown kinds. previous.go has further kinds.
+// text has its length in front. A receiver skips unknown kinds. The kinds M, G, 1, m and o are retired.
 const (
 	kindHello       byte = 'H' // see hello
 	kindStatus      byte = 'S' // flags, digest of the member list, optionally the members' hashes
@@ -65,7 +65,7 @@ func Decode(b []byte) Record {
 // that has handed those to its successor must leave such a record to the successor.
 func NeedsGateway(record []byte) bool {
 	switch record[0] {
-	case kindHello, kindMarkers, kindMissed, kindSingle, kindPublish, kindDeliver, kindRoster, kindRecall, kindRead:
+	case kindHello, kindMarkers, kindPublish, kindDeliver, kindRoster, kindRecall, kindRead:
 		return true
 	}
 	return false
@@ -131,8 +131,6 @@ func (n *Node) handle(from *peer, record Record) error {
 	case kindRead:
 		n.gateway.sendGaps()
 		n.host.ReadReplay(Ticket{from: from, serial: r.Uint()}, r.Bytes())
-	default:
-		n.handlePrevious(record.kind, from, r)
 	}
 	if r.Failed() {
 		return ErrRecord

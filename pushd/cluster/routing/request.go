@@ -56,7 +56,6 @@ type Ticket struct {
 	serial  uint64
 	patient bool
 	skipped []skipped
-	singles []uint64 // the numbers of kindSingle records
 }
 
 // skipped is a message that was left out as a repeat.

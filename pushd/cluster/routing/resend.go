@@ -24,7 +24,6 @@ type flight struct {
 	owner      *peer
 	messages   []Message
 	partitions []partition.ID
-	resendable bool // all gateways will recognize a repeat
 
 	requests int     // to the owner and to gateways, without an answer
 	answer   *Answer // of the owner; nil if that request has failed
@@ -38,8 +37,7 @@ type flight struct {
 const resendSilences = 10
 
 func (en *entry) launch(owner *peer, p *publication, messages []Message) {
-	f := &flight{of: p, owner: owner, messages: messages, partitions: make([]partition.ID, len(messages)),
-		resendable: !en.previous.mixed(), requests: 1}
+	f := &flight{of: p, owner: owner, messages: messages, partitions: make([]partition.ID, len(messages)), requests: 1}
 	for i := range messages {
 		f.partitions[i] = messages[i].To.Partition()
 	}
@@ -82,7 +80,7 @@ func (en *entry) endRequestOf(f *flight) {
 	case f.answer != nil:
 		f.answer.Counts.add(f.direct)
 		en.finishMessages(f.of, f.messages, f.answer.Results, &f.answer.Counts)
-	case f.resendable && !en.previous.mixed() && en.host.Now()-f.of.at < resendSilences*en.host.Limits().Silence:
+	case en.host.Now()-f.of.at < resendSilences*en.host.Limits().Silence:
 		en.resent += uint64(len(f.messages))
 		for _, m := range f.messages {
 			m.rerouted = true
@@ -96,9 +94,6 @@ func (en *entry) endRequestOf(f *flight) {
 
 // abandon gives up messages that any gateway may lack.
 func (en *entry) abandon(p *publication, messages []Message) {
-	for i := range messages {
-		en.previous.noteAbandoned(messages[i].To.Partition())
-	}
 	for _, gateway := range en.sorted {
 		en.losses.markLost(gateway, messages)
 	}
@@ -109,9 +104,7 @@ func (en *entry) abandonHeld() { en.takeHeld(func(*Message) bool { return true }
 
 // bounce is the owner's part. It returns some messages of a batch, given by their indexes, to the entry node.
 func (ow *owner) bounce(f *fanOut, gateway *peer, which []int) {
-	if !gateway.previous { // release 0.3.0 gets nothing directly
-		f.from.bypassed.put(gateway.slot, true)
-	}
+	f.from.bypassed.put(gateway.slot, true)
 	gateway.bouncedAt = ow.host.Now()
 	w := writer{kindBounce}
 	w.uint(f.batch.Serial)
@@ -129,7 +122,7 @@ func (ow *owner) bounce(f *fanOut, gateway *peer, which []int) {
 // delivery for many seconds, and a recall must not overtake it.
 func (ow *owner) awaitBounce(f *fanOut, gateway *peer) {
 	entry := f.from
-	if entry.state.Down() || ow.byName[entry.Name] != entry || entry != ow.self && !entry.answersBounces {
+	if entry.state.Down() || ow.byName[entry.Name] != entry || !entry.greeted {
 		return
 	}
 	gateway.bouncing++
@@ -205,7 +198,7 @@ func (en *entry) sendDirectly(f *flight, gateway *peer, which []int) {
 	}
 	f.requests++
 	f.sending++
-	if gateway == nil || gateway.state.Down() || !gateway.current || gateway != en.self && gateway.Link.Full() {
+	if gateway == nil || gateway.state.Down() || !gateway.greeted || gateway != en.self && gateway.Link.Full() {
 		done(nil)
 		return
 	}

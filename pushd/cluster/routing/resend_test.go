@@ -8,31 +8,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
-// passForPreviousRelease makes the other nodes treat a node as release 0.3.0, until its next hello.
-func (n *simNode) passForPreviousRelease() {
-	for _, other := range n.w.nodes {
-		if p := other.byName[n.name]; other != n {
-			p.current, p.previous = false, true
-			other.classify(p)
-		}
-	}
-}
-
-// A gateway of release 0.3.0 would deliver a repeat.
-func TestNoResendWhileVersionsAreMixed(t *testing.T) {
-	w := newWorld(t, 1, 3)
-	entry, owner, gateway := w.nodes[0], w.nodes[1], w.nodes[2]
-	gateway.passForPreviousRelease()
-	c := gateway.connect(ownedBy(owner))
-	w.run(time.Second)
-	owner.dead = true
-	m := entry.send(c.name, 0)
-	w.run(2 * silence)
-	if m.result&message.Unreachable == 0 || len(c.got) > 0 || c.gapAt < m.at {
-		t.Errorf("message %+v, client %+v", m, c)
-	}
-}
-
 func TestResendBufferIsBounded(t *testing.T) {
 	w := newWorld(t, 1, 3)
 	entry, owner := w.nodes[0], w.nodes[1]

@@ -81,7 +81,7 @@ func (sh *sharing) advance() {
 		}
 		sh.current = nil
 	}
-	if sh.current == nil && sh.next != nil && sh.knowsReleases() {
+	if sh.current == nil && sh.next != nil && sh.allGreeted() {
 		sh.current, sh.next = sh.next, nil
 		sh.announce(sh.current)
 	}
@@ -91,17 +91,16 @@ func (sh *sharing) advance() {
 	}
 }
 
-// knowsReleases reports whether each reachable member has said if it confirms announcements.
-func (sh *sharing) knowsReleases() bool {
+// allGreeted reports whether each reachable member has sent its hello, after which it confirms announcements.
+func (sh *sharing) allGreeted() bool {
 	return !slices.ContainsFunc(sh.sorted, func(p *peer) bool { return p != sh.self && sh.live.has(p.slot) && p.helloReceived == 0 })
 }
 
 // announce includes this node, which is an entry node too. A member that is down gets the partitions in the next hello.
-// A member of an earlier release skips the record, but its successor process may already have this node's hello.
 func (sh *sharing) announce(a *announcement) {
 	for _, p := range sh.sorted {
 		serial := uint64(0)
-		if p.announcesSharing && !p.state.Down() {
+		if p.greeted && !p.state.Down() {
 			a.missing++
 			serial = sh.requests.ask(p, nil, func(*Answer) { a.missing-- })
 		}
@@ -153,7 +152,7 @@ func (sh *sharing) partitions() *partition.Set {
 // checkComplete needs agreement on the members, because an owner could otherwise send to a gateway that this node
 // does not know.
 func (sh *sharing) checkComplete() {
-	silent := func(p *peer) bool { return !p.state.Left() && (p.state.Down() || !p.announcesSharing) }
+	silent := func(p *peer) bool { return !p.state.Left() && (p.state.Down() || !p.greeted) }
 	sh.complete = len(sh.sorted) > 1 && sh.statuses.agreed() && !slices.ContainsFunc(sh.sorted, silent)
 	sh.completeAt = sh.revision
 }

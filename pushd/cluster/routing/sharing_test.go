@@ -76,27 +76,3 @@ func TestSharingOutlastsChangesOfTheMembers(t *testing.T) {
 	w.run(3 * silence)
 	expectShared(t, w, 7)
 }
-
-func TestAnyUsersMayShareAConnectionOnAnEarlierRelease(t *testing.T) {
-	w := newWorld(t, 1, 2)
-	w.run(2 * silence)
-	n, old := w.nodes[0], w.nodes[1]
-	hello := writer{kindHello}
-	hello.uint(old.nextSerial())
-	hello.time(0, w.now)
-	hello.text(n.self.Epoch)
-	hello.text(old.self.Epoch)
-	hello.time(0, w.now)
-	hello.bool(false)
-	n.do(func() {
-		if err := n.Receive(old.name, Decode(hello)); err != nil {
-			t.Fatal(err)
-		}
-	})
-	if n.Shared() != nil {
-		t.Error("the set counts as complete")
-	}
-	if *n.share(7) != w.now {
-		t.Error("a login waits for a node that cannot confirm")
-	}
-}

@@ -106,7 +106,7 @@ func plantedBugs() map[string]func(*Node) {
 		"resend": func(n *Node) {
 			for _, q := range n.requests.open {
 				if q.flight != nil {
-					q.flight.resendable = false
+					q.flight.of.at = -time.Hour // too old to be sent again
 				}
 			}
 		},

@@ -8,7 +8,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/message"
@@ -512,54 +511,4 @@ func TestGatewayNoticesThatItsMarkersAreGone(t *testing.T) {
 			t.Errorf("no gap for a name that the gateway owns: %t", ownedByGateway)
 		}
 	}
-}
-
-// The owner must not report a user as absent who has connected to a gateway that only other nodes reach.
-// A node of release 0.3.0 carries no detour.
-func TestOwnerLearnsThatAGatewayIsCutOff(t *testing.T) {
-	for _, size := range []int{3, 12} { // in the larger fleet, the owner does not probe the gateway
-		w := newWorld(t, 1, size)
-		w.run(2 * time.Second)
-		entry, gateway, owner := w.nodes[0], w.nodes[1], w.nodes[2]
-		entry.passForPreviousRelease()
-		owner.view.Restore([]keeperapi.Peer{{ID: gateway.name}}, nil)
-		keeps := func() bool {
-			owner.view.SetList(keeperapi.Peers{})
-			return len(owner.view.Nodes()) == 1
-		}
-		w.cut(owner, gateway, true)
-		c := gateway.connect(ownedBy(owner))
-		for c.since == 0 || w.now-c.since < 5*time.Millisecond { // the record takes two hops
-			w.run(time.Millisecond)
-		}
-		m := entry.send(c.name, 0)
-		if w.run(2 * silence); m.result != message.Routed || len(c.got) != 1 {
-			t.Errorf("%d nodes: result %b, %d gaps", size, m.result, gateway.gaps)
-		}
-		if !keeps() {
-			t.Errorf("%d nodes: the owner does not know that the gateway is running", size)
-		}
-		clear(w.cuts)
-		w.run(3 * silence)
-		w.check()
-		w.checkAtRest()
-		gateway.dead = true
-		w.run(3 * silence)
-		if keeps() {
-			t.Errorf("%d nodes: the gateway still counts as running", size)
-		}
-	}
-}
-
-func TestLateCutOffRecordIsIgnored(t *testing.T) {
-	w := newWorld(t, 1, 3)
-	witness, gateway, owner := w.nodes[0], w.nodes[1], w.nodes[2]
-	late := cutOffRecord(owner.name, gateway.name, gateway.self.Epoch, gateway.byName[owner.name].helloSent)
-	w.cut(owner, gateway, true)
-	w.run(2 * silence)
-	clear(w.cuts)
-	w.run(2 * silence)
-	owner.do(func() { _ = owner.Receive(witness.name, Decode(late)) })
-	w.run(time.Second)
-	w.checkAtRest()
 }

@@ -164,7 +164,7 @@ func (st *statuses) read(from *peer, r *reader) (changed bool) {
 		hash := r.Uint()
 		members = append(members, uint32(hash))
 		switch s := (stranger{uint32(hash), uint32(hash >> epochShift)}); {
-		case !from.current:
+		case !from.greeted:
 		case hash&flagInactive == 0:
 			active = append(active, s)
 		case s.epoch != 0:

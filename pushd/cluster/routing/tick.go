@@ -54,7 +54,6 @@ func (n *Node) expireWaits(now, silence time.Duration) {
 }
 
 func (n *Node) reportLosses(now time.Duration) {
-	n.previous.tick(now)
 	n.gateway.reportUnheard()
 	n.gateway.sendGapsIfDue(now)
 	n.losses.dropped.expire(now)

@@ -301,11 +301,7 @@ func (s *supervisor) closeEngine() {
 	delete(s.life.delays, storelife.Count) // the last messages are counted at once
 	ctx, cancel := context.WithTimeout(context.Background(), closeTimeout)
 	defer cancel()
-	err := s.replica.Close(ctx)
-	if leaving, upgraded := s.c.Leaving(); err == nil && leaving && !upgraded && s.dir.inUse() {
-		err = s.dir.files.MakePortable()
-	}
-	if err != nil {
+	if err := s.replica.Close(ctx); err != nil {
 		s.c.Log.Error("the embedded NATS server did not shut down cleanly", "err", err)
 	}
 	s.damageCount = s.replica.DamageCount()

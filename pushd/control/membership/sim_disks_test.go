@@ -98,6 +98,5 @@ func TestStopCountsTheLastMessageAfterAUserHasTimedOut(t *testing.T) {
 		s.send(h)
 		s.shutDown(h)
 		s.want(h.disk.Writes == writes+1, "the last message is counted")
-		s.want(s.actions["make portable"] == 1, "every release can open the store")
 	})
 }

@@ -91,11 +91,6 @@ func (f modelFiles) WrittenSince(_ context.Context, since time.Time, _ *slog.Log
 	return []string{streams.Acks}, nil
 }
 
-func (f modelFiles) MakePortable() error {
-	f.didWhileClosed("make portable")
-	return nil
-}
-
 func (f modelFiles) readFile(path string) ([]byte, error) { return f.h.side[filepath.Base(path)], nil }
 
 func (f modelFiles) writeFile(path string, text []byte) error {

@@ -48,7 +48,6 @@ type storeFiles interface {
 	StartEmpty(label storelife.Label, replica bool) (kept []string, err error)
 	ContinueAlone(context.Context) error
 	WrittenSince(context.Context, time.Time, *slog.Logger) ([]string, error)
-	MakePortable() error
 }
 
 // session is the session with the keepers; see follow.Follower.

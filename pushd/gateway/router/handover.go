@@ -108,7 +108,7 @@ func (t *Precopy) HandOver() error {
 	if err != nil {
 		return err
 	}
-	if err := t.finishGroups(); err != nil {
+	if _, err := t.Groups(handover.Unpaced); err != nil {
 		return err
 	}
 	if err := r.handOverOrders(link); err != nil {
@@ -147,7 +147,7 @@ func (r *Router) handOverOrders(link *handover.Link) error {
 type guestRecord struct {
 	group string    `handover:"1"`
 	user  string    `handover:"2"`
-	info  *string   `handover:"4"`              // nil from release 0.2.0, which has neither info nor lists
+	info  string    `handover:"4"`
 	left  time.Time `handover:"3,ms,omitempty"` // zero while the user has a connection
 }
 
@@ -161,7 +161,7 @@ func (p *Presence) handOver(link *handover.Link) error {
 			if !g.told {
 				continue
 			}
-			saved := guestRecord{group: group, user: user, info: &g.toldInfo}
+			saved := guestRecord{group: group, user: user, info: g.toldInfo}
 			if g.conns == 0 {
 				saved.left = g.left
 			}

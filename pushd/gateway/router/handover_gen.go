@@ -48,9 +48,7 @@ func (r *orderRecord) Decode(record []byte) (err error) {
 func (r *guestRecord) Append(e *handover.Enc) {
 	e.Text(1, r.group)
 	e.Text(2, r.user)
-	if r.info != nil {
-		e.Text(4, *r.info)
-	}
+	e.Text(4, r.info)
 	if !r.left.IsZero() {
 		e.Int(3, r.left.UnixMilli())
 	}
@@ -67,7 +65,7 @@ func (r *guestRecord) Decode(record []byte) (err error) {
 		case 2:
 			r.user = f.Text()
 		case 4:
-			r.info = new(f.Text())
+			r.info = f.Text()
 		case 3:
 			r.left = time.UnixMilli(f.Int())
 		default:

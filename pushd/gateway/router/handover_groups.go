@@ -30,22 +30,8 @@ const (
 )
 
 // Groups sends the group logs and last values that have changed since the last call, and returns their
-// number. It calls spend, without a lock, with the work of each one. A successor that cannot replace
-// them gets only the logged messages until HandOver.
+// number. It calls spend, without a lock, with the work of each one.
 func (t *Precopy) Groups(spend func(handover.Work)) (sent int, err error) {
-	return t.sendGroups(t.out.Format() < handover.FormatGroupRounds, spend)
-}
-
-// finishGroups sends the group logs and last values that the successor still lacks.
-func (t *Precopy) finishGroups() error {
-	if t.out.Format() < handover.FormatGroupRounds {
-		t.trackGroups()
-	}
-	_, err := t.sendGroups(false, handover.Unpaced)
-	return err
-}
-
-func (t *Precopy) sendGroups(messagesOnly bool, spend func(handover.Work)) (sent int, err error) {
 	var e handover.Enc
 	unflushed := 0
 	for _, table := range t.groups {
@@ -54,9 +40,7 @@ func (t *Precopy) sendGroups(messagesOnly bool, spend func(handover.Work)) (sent
 			e = e[:0]
 			record := table.record(group)
 			record.Append(&e)
-			if !messagesOnly {
-				t.link.Add(handover.KindRouter, e)
-			}
+			t.link.Add(handover.KindRouter, e)
 			sent++
 			unflushed += len(e)
 			if unflushed >= ringBytesPerSend {

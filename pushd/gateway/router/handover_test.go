@@ -50,7 +50,7 @@ func tell(t *testing.T, old *bench) *telling {
 			}
 		}
 	}()
-	out := slab.NewOutgoing(old.msgs, messages, handover.Format)
+	out := slab.NewOutgoing(old.msgs, messages)
 	talk.Before = out.Flush
 	h.Precopy = old.NewPrecopy(talk, out)
 	t.Cleanup(func() {

@@ -10,14 +10,13 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/roster"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
-	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
-// BeginTakeOver precedes the records and connections of a predecessor. marksStaying says that it calls MarkStaying.
+// BeginTakeOver precedes the records and connections of a predecessor.
 // Otherwise any connection that arrives after its user's buffer may be one of several, and counts as a further client.
-func (r *Router) BeginTakeOver(marksStaying bool) {
+func (r *Router) BeginTakeOver() {
 	r.copying.Store(true)
-	r.buffers.Mirror(marksStaying)
+	r.buffers.Mirror(true)
 }
 
 // EndTakeOver follows the last record and connection of the predecessor.
@@ -107,12 +106,7 @@ func (p *Presence) takeOver(record []byte, lists *roster.Table) error {
 		p.went = append(p.went, Arrival{Group: group, User: user, Left: true, At: left.Add(leaveAfter)}) // void if the user still has a connection
 	}
 	g.told = true
-	if saved.info == nil {
-		g.toldInfo = ""
-		lists.Apply(&message.RosterUpdate{Group: group, Silent: true, Changes: []message.MemberChange{{User: user}}}, 0)
-		return nil
-	}
-	g.info = cmp.Or(*saved.info, g.info)
-	g.toldInfo = *saved.info
+	g.info = cmp.Or(saved.info, g.info)
+	g.toldInfo = saved.info
 	return nil
 }

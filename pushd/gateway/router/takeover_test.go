@@ -11,11 +11,11 @@ import (
 // takeOverSteps runs the steps of an upgrade for one user, and returns the successor. The old process has the steps
 // login, leave and stay (the connection is not handed over). The successor gets a buffer, or a copy of a connection,
 // or learns that one is gone. Each step but buffer is followed by a connection's number.
-func takeOverSteps(t *testing.T, marksStaying bool, script string) *bench {
+func takeOverSteps(t *testing.T, script string) *bench {
 	t.Helper()
 	old := newBench(t, 100)
 	up := tell(t, old)
-	up.heir.BeginTakeOver(marksStaying)
+	up.heir.BeginTakeOver()
 	links, copies := map[uint32]Link{}, map[uint32]Link{}
 	for text := range strings.SplitSeq(script, ", ") {
 		var step string
@@ -74,7 +74,7 @@ func TestTakeOverKeepsWhoIsAbsent(t *testing.T) {
 		"login 1, login 2, buffer, stay 1, stay 2":                          true,
 	} {
 		t.Run(script, func(t *testing.T) {
-			if got := takeOverSteps(t, true, script).hasAbsentClient(t); got != want {
+			if got := takeOverSteps(t, script).hasAbsentClient(t); got != want {
 				t.Errorf("a client is absent: %t, want %t", got, want)
 			}
 		})
@@ -94,19 +94,12 @@ func TestFailedUpgradeLeavesNoClientAbsent(t *testing.T) {
 	}
 }
 
-// Releases up to 0.7.0 do not say that a user's second connection stays behind.
-func TestTakeOverFromAnOlderReleaseAssumesAnAbsentClient(t *testing.T) {
-	if !takeOverSteps(t, false, "login 1, login 2, buffer, copy 1").hasAbsentClient(t) {
-		t.Error("no client is absent")
-	}
-}
-
 func TestTakeOverKeepsTheTimeOfALeave(t *testing.T) {
 	for _, script := range []string{
 		"login 1, buffer, copy 1, leave 1, buffer, gone 1",
 		"login 1, buffer, copy 1, leave 1, gone 1, buffer",
 	} {
-		heir, q := takeOverSteps(t, true, script), &replay.Resume{HasPos: true, Epoch: true}
+		heir, q := takeOverSteps(t, script), &replay.Resume{HasPos: true, Epoch: true}
 		heir.login(t, "u", 2, q)
 		if pause, known := q.Pause(heir.now); !known || pause.Seconds() != 2 {
 			t.Errorf("%s: the client was away for %s (%t), want 2s", script, pause, known)
@@ -115,7 +108,7 @@ func TestTakeOverKeepsTheTimeOfALeave(t *testing.T) {
 }
 
 func TestClientsLeaveAgainAfterATakeOver(t *testing.T) {
-	heir := takeOverSteps(t, true, "login 1, buffer, copy 1")
+	heir := takeOverSteps(t, "login 1, buffer, copy 1")
 	heir.Drop(h(2), heir.login(t, "u", 2, &replay.Resume{}))
 	if !heir.hasAbsentClient(t) {
 		t.Error("no client is absent")

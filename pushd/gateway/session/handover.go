@@ -51,7 +51,7 @@ func (t *Table) HandOver() error {
 // hearRefused learns to whom this process has to say goodbye.
 func (a *precopy) hearRefused() error {
 	a.refused = map[uint32]bool{}
-	for a.reads > 1 {
+	for {
 		k, record, err := a.link.Reply()
 		if err != nil || k == handover.KindEnd {
 			return err
@@ -65,7 +65,6 @@ func (a *precopy) hearRefused() error {
 		}
 		a.refused[refused.slot] = true
 	}
-	return nil
 }
 
 // handOverLoop is what the loop has beside connections.

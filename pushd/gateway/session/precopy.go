@@ -16,7 +16,6 @@ type precopy struct {
 	changes *conn.Precopy
 	link    *handover.Link
 	out     *slab.Outgoing
-	reads   int    // the format that the successor reads
 	cursor  uint32 // the next slot; 0 after an error
 	end     uint32 // the first slot after this round
 	next    int64  // ns clock at which the next slice is due
@@ -41,11 +40,11 @@ const precopyRound = int64(20 * time.Millisecond)
 // precopyStall is how long the successor may take nothing in before the pre-copy fails.
 const precopyStall = 30 * time.Second
 
-// HandOverAhead starts the pre-copy to a successor that reads the given format. Messages travel through out. The
+// HandOverAhead starts the pre-copy to a successor. Messages travel through out. The
 // channel gets an error, or nil once few changes are left. HandOver or Keep must follow. Call it on the loop.
-func (t *Table) HandOverAhead(link *handover.Link, out *slab.Outgoing, reads int) <-chan error {
+func (t *Table) HandOverAhead(link *handover.Link, out *slab.Outgoing) <-chan error {
 	link.Before = out.Flush
-	t.precopy = &precopy{changes: t.conns.StartPrecopy(link), link: link, out: out, reads: reads, next: t.loop.Now(), moved: t.loop.Now(),
+	t.precopy = &precopy{changes: t.conns.StartPrecopy(link), link: link, out: out, next: t.loop.Now(), moved: t.loop.Now(),
 		pace: handover.Pace{Workers: t.loop.Loops}, done: make(chan error, 1)}
 	t.precopy.round(t)
 	return t.precopy.done
@@ -160,7 +159,7 @@ func (t *Table) sendChange(a *precopy, slot uint32) handover.Work {
 	}
 	a.news++
 	c := t.conns.Conn(slot)
-	a.conn.Known = change == conn.StateChanged && a.reads > 1
+	a.conn.Known = change == conn.StateChanged
 	t.handOver(slot, c, &a.conn, a.out)
 	a.conn.Socket = change == conn.Added
 	a.conn.Append(&a.enc)

@@ -27,8 +27,8 @@ func startPrecopy(r *sessiontest.Rig) (successor *handover.Link, done <-chan err
 	}
 	link, successor := pair()
 	messages, unread := pair()
-	out := slab.NewOutgoing(r.Node.Messages, messages, handover.Format)
-	r.Do(func() { done = r.Table.HandOverAhead(link, out, handover.Format) })
+	out := slab.NewOutgoing(r.Node.Messages, messages)
+	r.Do(func() { done = r.Table.HandOverAhead(link, out) })
 	r.T.Cleanup(func() {
 		successor.Close()
 		unread.Close()

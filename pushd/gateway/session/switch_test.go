@@ -30,7 +30,7 @@ func switchOver(r *sessiontest.Rig, stopped func()) *sessiontest.Rig {
 	if err := errors.Join(err1, err2); err != nil {
 		r.T.Fatal(err)
 	}
-	out, in := slab.NewOutgoing(r.Node.Messages, messages, handover.Format), slab.NewIncoming(next.Node.Messages)
+	out, in := slab.NewOutgoing(r.Node.Messages, messages), slab.NewIncoming(next.Node.Messages)
 	go func() { _ = in.Run(arrive) }() // ended by out.End
 	results, end := make(chan error, 2), make(chan struct{})
 	r.T.Cleanup(func() {
@@ -41,7 +41,7 @@ func switchOver(r *sessiontest.Rig, stopped func()) *sessiontest.Rig {
 		}
 	})
 	r.Loop.Call(func() {
-		r.Table.HandOverAhead(link, out, handover.Format)
+		r.Table.HandOverAhead(link, out)
 		r.Table.HaltPrecopy() // everything is sent in the switch
 		r.Table.Quiesce()
 		stopped()

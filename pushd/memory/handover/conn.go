@@ -32,24 +32,24 @@ type Conn struct {
 	Users   []string `handover:"27"`   // the first login first
 	Groups  []string `handover:"28"`   // likewise
 	Binds   *string  `handover:"29"`   // groups that its token lets it join, one a line; nil: the token does not say
-	Logins  []string `handover:"30"`   // further users that its token lets it log in
-	AnyUser bool     `handover:"31"`   // or all
-	SID     uint64   `handover:"74"`   // the push.Login of its token; builds up to 0.4.0 skip it
+	Logins  []string `handover:"30"`   // not used; release 0.8.0 repeats the first grant here
+	AnyUser bool     `handover:"31"`   // likewise
+	SID     uint64   `handover:"74"`   // the push.Login of its token
 	Issued  int64    `handover:"80"`   // of its token, in µs since 1970; release 0.8.0 sends none
 	Key     uint64   `handover:"81"`   // that has signed its token; likewise
-	Origins []byte   `handover:"50"`   // why it is in each of Groups: 1 token, 2 client, 4 back end, 8 pass; older builds send none
+	Origins []byte   `handover:"50"`   // why it is in each of Groups: 1 token, 2 client, 4 back end, 8 pass
 	Seats   []byte   `handover:"60"`   // its passes and member lists, as a record of package rooms
 	Grants  []Grant  `handover:"51"`   // by token, unless it has one token and one user; they replace Binds, Logins, AnyUser and SID
 
 	HeadLen   uint32    `handover:"40"` // the length of a partly written frame, which another build may write differently
 	DropWhy   string    `handover:"36,omitempty"`
 	Queue     []Queued  `handover:"37"`
-	Windows   []float32 `handover:"38"` // In, Out, Bytes, Level and Peak for 1, 10 and 100 s; after 0.5.0 also Age and Lost
+	Windows   []float32 `handover:"38"` // In, Out, Bytes, Level, Peak, Age and Lost for 1, 10 and 100 s
 	WindowsAt uint32    `handover:"39"`
 
 	Mail []Mail `handover:"44+45+55,custom"` // the positions in the store, by user
 
-	Refusals []Refusal `handover:"90"` // subscriptions that it lacks; builds up to 0.5.0 skip them
+	Refusals []Refusal `handover:"90"` // subscriptions that it lacks
 
 	Client  string `handover:"72,omitempty"` // name and version
 	Network uint8  `handover:"73"`           // a push.Network
@@ -74,10 +74,10 @@ const (
 	FlagExpires                         // its token ends
 	FlagTextPing                        // is told of pings in a control frame too
 	FlagBlocked                         // the socket took no more
-	FlagOffersDeflate                   // the client has offered compression; builds up to 0.3.0 ignore it
-	FlagCheckUser                       // the client is pushctl check; builds up to 0.3.0 ignore it
+	FlagOffersDeflate                   // the client has offered compression
+	FlagCheckUser                       // the client is pushctl check
 	FlagBackEnd                         // its last request was for the API
-	FlagAllPositions                    // the client has sent ?gpos=; builds up to 0.6.0 ignore it
+	FlagAllPositions                    // the client has sent ?gpos=
 )
 
 // Refusal is a subscription that a connection was refused.

@@ -17,15 +17,9 @@ import (
 	"github.com/pushfleet/pushfleet/internal/codec"
 )
 
-// Format is what this build writes. A build reads every format up to its own, and
-// of a later one what it knows; so it grows only when that is not enough. A successor says
-// with KindReady which one it reads: of 1 it says nothing, takes no Known connection, and
-// refuses none.
+// Format is what this build writes. A build ignores the parts of a later format that it does not know, so the number
+// grows only when that is not enough.
 const Format = 3
-
-// FormatGroupRounds is the first format in which a group log or last value can be sent again or
-// removed, and in which the successor confirms a KindStep among the node's records.
-const FormatGroupRounds = 3
 
 // Must is the number from which on a field has to be understood: who does not know
 // it cannot take over what it belongs to. Lower ones may be skipped.

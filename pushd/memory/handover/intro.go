@@ -16,8 +16,8 @@ type Intro struct {
 	Loops     int        `handover:"6"`
 	Listeners []Listener `handover:"7"` // of clients
 	Sockets   []Socket   `handover:"8"` // of the private side
-	TLS       []TLS      `handover:"9"` // release 0.3.0 neither sends nor reads it
-	// MarksStaying says that the replay buffers record the connections that are not handed over. Releases up to 0.7.0 lack it.
+	TLS       []TLS      `handover:"9"`
+	// MarksStaying is always set. Release 0.8.0 takes a predecessor without it for an older one.
 	MarksStaying bool `handover:"10"`
 }
 

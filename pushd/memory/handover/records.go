@@ -51,11 +51,10 @@ type Router struct {
 	LostAt     uint64   `handover:"10"`
 	LostNumber uint64   `handover:"11"`
 
-	// Release 0.2.0 skips these.
 	GroupLog        []byte `handover:"6"`
 	Roster          []byte `handover:"7"`
 	Retained        []byte `handover:"8"`
-	RetainedEvicted uint64 `handover:"9"` // release 0.3.0 skips it too
+	RetainedEvicted uint64 `handover:"9"`
 }
 
 // Failure is a KindFail record.

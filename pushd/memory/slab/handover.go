@@ -28,13 +28,11 @@ type Outgoing struct {
 	ids  []Ref            // of them, those with an id that nobody had had
 	enc  handover.Enc
 	end  bool
-
-	reads int // format that the successor reads
 }
 
-// NewOutgoing tells them by link, until End or Close, to who reads a format.
-func NewOutgoing(m *Messages, link *handover.Link, reads int) *Outgoing {
-	o := &Outgoing{m: m, link: link, reads: reads, told: map[Ref]struct{}{}, more: make(chan struct{}, 1), ended: make(chan struct{})}
+// NewOutgoing tells them by link, until End or Close.
+func NewOutgoing(m *Messages, link *handover.Link) *Outgoing {
+	o := &Outgoing{m: m, link: link, told: map[Ref]struct{}{}, more: make(chan struct{}, 1), ended: make(chan struct{})}
 	go o.run() // ended by End and Close
 	return o
 }
@@ -72,7 +70,7 @@ type Record struct {
 	transit  Age        `handover:"10"`
 	tail     []byte     `handover:"7"`
 	origin   Origin     `handover:"8,omitempty"`
-	id       uint32     `handover:"6"` // in a KindMessage record only in format 1
+	id       uint32     `handover:"6"` // not in a KindMessage record; see KindUnheard
 	Clock    uint32     `handover:"9"` // of the writer, in a record for another node
 }
 
@@ -90,17 +88,11 @@ func (o *Outgoing) Name(r Ref) uint64 {
 		o.ids = append(o.ids, r)
 	}
 	record := o.m.Describe(uint64(r), r)
-	if o.reads < 2 {
-		record.id = meta.ID // later formats send it as KindUnheard
-	}
 	o.enc = o.enc[:0]
 	record.Append(&o.enc)
 	o.link.Add(handover.KindMessage, o.enc)
 	return uint64(r)
 }
-
-// Format returns the handover format that the successor reads.
-func (o *Outgoing) Format() int { return o.reads }
 
 // Named returns the number of messages that have a name.
 func (o *Outgoing) Named() int {

@@ -25,7 +25,7 @@ func TestHandOverIDs(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer b.Close()
-	out, in := NewOutgoing(m[0], a, handover.Format), NewIncoming(m[1])
+	out, in := NewOutgoing(m[0], a), NewIncoming(m[1])
 	go func() { _ = in.Run(b) }() // ends with End
 
 	var old, heir [4]Ref
@@ -84,7 +84,7 @@ func TestHandOverToNobody(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer a.Close()
-	out := NewOutgoing(m, a, handover.Format)
+	out := NewOutgoing(m, a)
 	for !out.Behind() { // more than the socket takes
 		r, _, _ := m.New(100<<10, Meta{})
 		out.Name(r)

@@ -41,8 +41,6 @@ type Cleaner struct {
 	wake   chan struct{}
 	turn   chan struct{} // held during a pass
 
-	presence presence
-
 	written  atomic.Int64 // bytes that no pass has searched
 	found    atomic.Int64 // bytes of surplus that a pass has found, and not deleted yet
 	percent  atomic.Int64 // the surplus that the last search found, relative to the bytes written before it; 100 while passes are held up
@@ -93,7 +91,7 @@ func (c *Cleaner) Run(ctx context.Context) {
 		}
 		info := c.log.Info()
 		limit := provision.CountLimitOf(info)
-		c.inCharge.Store(limit.ByNodes && c.isInCharge(ctx, info))
+		c.inCharge.Store(limit.ByNodes && c.isInCharge(info))
 		if !c.inCharge.Load() {
 			lastRule = nil
 			c.written.Store(0)
@@ -115,18 +113,8 @@ func (c *Cleaner) Run(ctx context.Context) {
 	}
 }
 
-// InCharge reports whether this node cleans the shard at present.
-func (c *Cleaner) InCharge() bool { return c.inCharge.Load() }
-
 // Clean makes one pass over the messages that the node has read.
-func (c *Cleaner) Clean(ctx context.Context) error { return c.pass(ctx, space.blockInterval) }
-
-// CleanNow is Clean without pauses between the blocks.
-func (c *Cleaner) CleanNow(ctx context.Context) error {
-	return c.pass(ctx, func(space, int64) time.Duration { return 0 })
-}
-
-func (c *Cleaner) pass(ctx context.Context, blockInterval func(s space, written int64) time.Duration) error {
+func (c *Cleaner) Clean(ctx context.Context) error {
 	select {
 	case c.turn <- struct{}{}:
 		defer func() { <-c.turn }()
@@ -152,7 +140,7 @@ func (c *Cleaner) pass(ctx context.Context, blockInterval func(s space, written 
 			return errInterrupted
 		}
 		rest := found.Between(max(1, c.log.Info().State.FirstSeq)-1, math.MaxInt64)
-		rest, err = c.client.DeleteSome(ctx, &info.State, rest, blockInterval(spaceOf(info), c.written.Load()))
+		rest, err = c.client.DeleteSome(ctx, &info.State, rest, spaceOf(info).blockInterval(c.written.Load()))
 		if err != nil {
 			return err
 		}

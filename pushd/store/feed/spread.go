@@ -10,7 +10,6 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
-	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
 const (
@@ -123,11 +122,4 @@ func (n *node) answerSpread(ctx context.Context, m *nats.Msg) {
 	n.config.Joined(string(q.User))
 	response, _ := json.Marshal(n.role.gatewaysOf(string(q.User)))
 	_ = m.Respond(response) // the other node treats this one as silent
-}
-
-// Responds reports whether a node uses this shard now. All releases since 0.3.0 answer the request.
-func Responds(ctx context.Context, client *streams.Client, node string) bool {
-	request, _ := json.Marshal(spreadRequest{User: []byte(store.GroupsOf(""))}) // no user has this name
-	_, err := client.Conn.RequestWithContext(ctx, nodeSubject(subjectSpread, node), request)
-	return err == nil
 }

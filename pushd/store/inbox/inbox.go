@@ -5,7 +5,6 @@
 //	reminder     ack_timeout
 //	feed         follows, and forwarding from store nodes to gateways
 //	backlog      reading the messages that a client lacks
-//	handback     returning inbox.messages_max to the server for older nodes
 //	cleaner      deleting the messages beyond inbox.messages_max
 //	readcopy     a copy of the messages that is keyed by user and group
 //	acks         how far each user has acknowledged
@@ -22,7 +21,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -36,7 +34,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store/backlog"
 	"github.com/pushfleet/pushfleet/pushd/store/cleaner"
 	"github.com/pushfleet/pushfleet/pushd/store/feed"
-	"github.com/pushfleet/pushfleet/pushd/store/handback"
 	"github.com/pushfleet/pushfleet/pushd/store/maintenance"
 	"github.com/pushfleet/pushfleet/pushd/store/msglog"
 	"github.com/pushfleet/pushfleet/pushd/store/provision"
@@ -101,7 +98,6 @@ type Inbox struct {
 	Admissions  *admissions.Table
 	Copy        *readcopy.Copy
 	Cleaner     *cleaner.Cleaner
-	Handback    *handback.Handback
 	Backlog     *backlog.Reader
 	Feed        Feed
 	Reminders   *reminder.Records
@@ -155,17 +151,13 @@ func assemble(c Config, gateway bool) (*Inbox, error) {
 	}
 	b := &Inbox{Client: client, config: c}
 	c.Provision.PauseWrites = func(ctx context.Context, change func(context.Context)) { b.Writer.PauseWrites(ctx, change) }
-	c.Provision.AllApplyCount = func(ctx context.Context) bool {
-		return !gateway && b.Cleaner.AllApplyCount(ctx, append(slices.Concat(c.Peers()), c.Node))
-	}
+	c.Provision.Gateway = gateway
 	b.Provisioner = provision.New(client, c.Provision)
 	b.Log = msglog.New(client, b.Provisioner, msglog.Config{Arrived: b.arrived, From: c.From, Since: c.Since, Losses: c.Losses,
 		Rewound: b.rewound, Restored: b.restored, Damaged: c.Refetch, Polled: b.polled, Read: b.read})
 	c.Copy.ErasedAfter = b.erasedAfter
 	b.Copy = readcopy.New(client, b.Log, c.Copy, c.otherStoreNodes)
 	b.Cleaner = cleaner.New(client, b.Log, b.Copy)
-	b.Handback = handback.New(handback.Config{Client: client, Log: b.Log, Cleaner: b.Cleaner, Provisioner: b.Provisioner, Peers: c.Peers,
-		Responds: func(ctx context.Context, node string) bool { return feed.Responds(ctx, client, node) }})
 	b.Acks = acks.New(client, b.Log, acks.Reports{Acked: c.Acked, Wanted: c.WantsAcks, Read: func(a store.Ask) bool { return b.Backlog.Read(a) }})
 	b.Admissions = admissions.New(client, b.Log.Paused)
 	b.Backlog = backlog.New(client, b.Log, b.Acks, backlog.Config{Parked: c.Parked, Evicted: c.Evicted, Belongs: c.Belongs,
@@ -183,7 +175,7 @@ func assemble(c Config, gateway bool) (*Inbox, error) {
 func (b *Inbox) Start() error {
 	ctx, stop := context.WithCancel(context.Background())
 	b.stop = stop
-	err := errors.Join(b.Cleaner.Serve(ctx, b.config.Node), // before the feed; see handback.Config.Responds
+	err := errors.Join(b.Cleaner.Serve(ctx, b.config.Node), // before the feed, whose responses make release 0.8.0 look for the cleaner
 		b.Writer.Start(ctx, &b.tasks), b.Feed.Start(ctx, &b.tasks), b.Backlog.ServeDigest(ctx, b.config.Node), b.Copy.Serve(ctx, b.config.Node))
 	if err != nil {
 		b.Close()
@@ -193,7 +185,6 @@ func (b *Inbox) Start() error {
 	b.tasks.Go(func() { b.Copy.Run(ctx) })
 	if b.config.Copy.Dir != "" {
 		b.tasks.Go(func() { b.Cleaner.Run(ctx) })
-		b.tasks.Go(func() { b.Handback.Run(ctx) })
 		b.tasks.Go(func() { b.watchSizes(ctx) })
 	}
 	b.tasks.Go(func() { b.Acks.Run(ctx) })

@@ -19,10 +19,10 @@ import (
 //
 // The server needs tens of milliseconds to find a subject's oldest message in a large store. So the nodes of an
 // embedded store apply the limit themselves, and the server has only a backstop. The server applies the limit on an
-// external NATS, and while the fleet has nodes of release 0.6.0 or earlier.
+// external NATS.
 const (
 	beforeFormat = "%d up to %d"
-	// backstop is above every value of inbox.messages_max. An earlier release that changes the limit replaces it.
+	// backstop is above every value of inbox.messages_max.
 	backstop = 200_000
 	// forever in streams.MetaBefore makes earlier releases report a gap for every backlog above the limit.
 	forever = 1 << 63
@@ -155,7 +155,7 @@ func (p *Provisioner) updateMessages(ctx context.Context, old *jetstream.StreamI
 		if err != nil {
 			return nil, err
 		}
-		return p.lowerServerLimit(ctx, announced, want, func(context.Context) {})
+		return p.lowerServerLimit(ctx, announced, want)
 	}
 	info, err := p.replace(ctx, old, want)
 	if err != nil || limit < was.Current {
@@ -164,11 +164,10 @@ func (p *Provisioner) updateMessages(ctx context.Context, old *jetstream.StreamI
 	return p.replace(ctx, info, was.changedTo(limit, info).appliedTo(want)) // the old limit covers what was stored meanwhile
 }
 
-// takeOverCount moves the limit from the server to the nodes, once all of them can apply it. After a failure, the next
-// poll tries again.
+// takeOverCount moves the limit from the server to the nodes. After a failure, the next poll tries again.
 func (p *Provisioner) takeOverCount(ctx context.Context, info *jetstream.StreamInfo) *jetstream.StreamInfo {
 	l := CountLimitOf(info)
-	if l.ByNodes || p.client.External || !p.config.AllApplyCount(ctx) {
+	if l.ByNodes || p.client.External || p.config.Gateway {
 		return info
 	}
 	l.Inherited = l.Rule().Until(info.State.LastSeq)
@@ -196,16 +195,6 @@ func WithServerLimit(c jetstream.StreamConfig) jetstream.StreamConfig {
 	return l.appliedTo(c)
 }
 
-// ReturnCount undoes takeOverCount in a stream with this state. It calls clean while the writes are paused, because the
-// server would search the whole log for any surplus that is left. Any goroutine may call it.
-func (p *Provisioner) ReturnCount(ctx context.Context, old *jetstream.StreamInfo, clean func(context.Context)) error {
-	if err := streams.PauseOf(old); err != nil {
-		return err
-	}
-	_, err := p.lowerServerLimit(ctx, old, WithServerLimit(old.Config), clean)
-	return err
-}
-
 // announceLimit makes readers report a gap for every backlog above a limit, and deletes nothing. The replicas apply a new
 // configuration independently, so a follower can delete messages while the leader still reports the old limit.
 func (p *Provisioner) announceLimit(ctx context.Context, old *jetstream.StreamInfo, limit int64) (*jetstream.StreamInfo, error) {
@@ -223,11 +212,9 @@ func (p *Provisioner) announceLimit(ctx context.Context, old *jetstream.StreamIn
 // The server first counts each subject's surplus, and then deletes that many messages, even if a write has deleted the
 // surplus meanwhile. So all nodes hold their writes back. They do that only for a short time, and the metadata gives
 // every earlier position a gap unless the server has finished by then.
-func (p *Provisioner) lowerServerLimit(ctx context.Context, old *jetstream.StreamInfo, want jetstream.StreamConfig,
-	prepare func(paused context.Context)) (info *jetstream.StreamInfo, err error) {
+func (p *Provisioner) lowerServerLimit(ctx context.Context, old *jetstream.StreamInfo, want jetstream.StreamConfig) (info *jetstream.StreamInfo, err error) {
 	inTime := false
 	p.config.PauseWrites(ctx, func(paused context.Context) {
-		prepare(paused)
 		info, err = p.find(ctx, streams.Messages)
 		if err != nil {
 			return

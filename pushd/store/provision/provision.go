@@ -26,8 +26,8 @@ type Config struct {
 	Evicted func()
 	// Generation returns that of the keepers' record. It may be nil.
 	Generation func() uint64
-	// AllApplyCount reports whether all nodes can apply inbox.messages_max themselves; see CountLimit.
-	AllApplyCount func(context.Context) bool
+	// Gateway is set on a node that does not read the whole shard, and so leaves inbox.messages_max where it is.
+	Gateway bool
 	// PauseWrites is msglog.Writer.PauseWrites.
 	PauseWrites func(ctx context.Context, change func(context.Context))
 }

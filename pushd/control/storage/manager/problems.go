@@ -83,9 +83,6 @@ func (r *Manager) storeProblems() (all []pushdapi.Problem) {
 	if b != nil && b.Provisioner.PendingRetention() != nil {
 		add(pushdapi.ProblemRetention, "the store keeps its previous limits: %v", b.Provisioner.PendingRetention())
 	}
-	if b != nil && b.Handback.Failure() != nil {
-		add(pushdapi.ProblemRetention, "do not roll back further store nodes yet: %v", b.Handback.Failure())
-	}
 	return all
 }
 

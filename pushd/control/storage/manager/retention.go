@@ -8,7 +8,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/provision"
 )
 
@@ -46,16 +45,4 @@ func (r *Manager) Preflight(values map[string]string) error {
 		return loss
 	}
 	return nil
-}
-
-// BeforeRollback is handback.Handback.BeforeRollback. It does nothing unless the node has a replica of an embedded store.
-func (r *Manager) BeforeRollback(ctx context.Context) (undo func(), err error) {
-	if !r.hasReplica() || r.c.Node.Fleet.NATS != "" {
-		return func() {}, nil
-	}
-	b := r.Await(ctx)
-	if b == nil || !b.Ready() {
-		return nil, store.ErrUnavailable
-	}
-	return b.Handback.BeforeRollback(ctx)
 }

@@ -193,14 +193,6 @@ func (s *Store) Release(ctx context.Context) {
 	}
 }
 
-// BeforeRollback is manager.Manager.BeforeRollback.
-func (s *Store) BeforeRollback(ctx context.Context) (undo func(), err error) {
-	if own := s.Own(); own != nil {
-		return own.BeforeRollback(ctx)
-	}
-	return func() {}, nil
-}
-
 // Preflight is manager.Manager.Preflight for all shards at once.
 func (s *Store) Preflight(values map[string]string) error {
 	shards := s.Layout().shards

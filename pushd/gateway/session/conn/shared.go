@@ -97,8 +97,6 @@ type Fleet struct {
 	Others      Others               // nil if the node stands alone
 	DedupWindow func() time.Duration // the knob dedup.window; nil if the node stands alone
 	Dispatch    *dispatch.Dispatcher // nil if no node is named to clients
-	// OrdersBroadcasts is false while broadcasts can have no positions. It is nil if the node stands alone.
-	OrdersBroadcasts func() bool
 }
 
 // Uplink passes the messages of clients to the back end.

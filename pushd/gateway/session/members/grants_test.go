@@ -161,21 +161,6 @@ func TestRenewedTokenReplacesRights(t *testing.T) {
 	})
 }
 
-func TestRightsFromABuildWithOneSetPerConnection(t *testing.T) {
-	r := sessiontest.TokenRig(t)
-	c := newHolder(r, "shop:ann groups=staff ttl=2h", nil)
-	c.command("bind", "group", "shop:sale", "")
-	c.login("chat:bob binds= ttl=3h")
-	c.upgrade = func(d *handover.Conn) { d.Origins, d.Grants, d.Logins = nil, nil, nil }
-	c.restore()
-	c.upgrade = nil
-	c.command("bind", "group", "chat:board", "forbidden")
-	c.endsIn(c.login("chat:bob binds= ttl=9h"), 2)
-	c.has("chat:bob shop:ann", "shop:sale staff")
-	c.endsIn(c.login("shop:ann groups=news ttl=20h"), 9)
-	c.has("chat:bob shop:ann", "news shop:sale")
-}
-
 func TestOrdinaryConnectionStoresNoGrant(t *testing.T) {
 	withAndWithoutUpgrades(t, func(t *testing.T, r *sessiontest.Rig, connect func(string) *holder) {
 		c := connect("ann groups=a,b binds=c")

@@ -26,13 +26,10 @@ func (m *Set) HandOver(slot uint32, c *conn.Conn, d *handover.Conn) {
 	d.Binds, d.Seats = textOf(m.binds[slot]), m.rooms.HandOver(slot)
 	d.SID = uint64(m.sids[slot])
 	d.Issued, d.Key = m.tokens[slot].Issued, uint64(m.tokens[slot].Key)
-	for i, g := range m.grants[slot] {
+	for _, g := range m.grants[slot] {
 		d.Grants = append(d.Grants, handover.Grant{Subject: g.subject, Users: g.users, Groups: g.groups, Binds: textOf(g.binds),
 			Logins: g.logins, AnyUser: g.anyLogin, Expires: g.expires, Publishes: textOf(g.publishes), Info: g.info, SID: uint64(g.sid),
 			Issued: g.token.Issued, Key: uint64(g.token.Key)})
-		if i == 0 {
-			d.Binds, d.Logins, d.AnyUser = textOf(g.binds), append([]string{g.subject}, g.logins...), g.anyLogin
-		}
 	}
 }
 
@@ -62,46 +59,9 @@ func (m *Set) takeOverRights(slot uint32, c *conn.Conn, d *handover.Conn) {
 				logins: g.Logins, anyLogin: g.AnyUser, expires: g.Expires, publishes: patternsIn(g.Publishes), info: g.Info, sid: push.Login(g.SID),
 				token: auth.Credential{Issued: g.Issued, Key: auth.KeyID(g.Key)}})
 		}
-	case len(d.Users) > 1 || len(d.Logins) > 0 || d.AnyUser:
-		m.grants[slot] = splitRights(d, c.Expiry())
 	default:
 		m.storeClaims(slot, patternsIn(d.Binds), push.Login(d.SID))
 	}
-	if len(d.Origins) == len(d.Groups) {
-		return
-	}
-	// The predecessor recorded no origins. A group that the client could not have joined by
-	// itself counts as named by the first token, and lasts until that token is renewed.
-	for idx := range m.groups.Origins(c.Groups) {
-		name, origin := m.node.Router.GroupName(idx), router.ByClient
-		if !m.mayBind(slot, c, name) {
-			origin = router.ByToken
-			if grants := m.grants[slot]; grants != nil {
-				grants[0].groups = append(grants[0].groups, name)
-			}
-		}
-		m.groups.SetOrigin(idx, c.Groups, origin)
-	}
-}
-
-// splitRights makes grants of the single set of rights that older builds keep for all users of
-// a connection. A user whom the first token does not cover came with another token, whose claims
-// are lost: that user may join no groups, and must renew before the connection's present end.
-func splitRights(d *handover.Conn, expires uint32) []grant {
-	grants := []grant{{binds: patternsIn(d.Binds), anyLogin: d.AnyUser, expires: expires}}
-	if len(d.Logins) > 0 {
-		grants[0].subject, grants[0].logins = d.Logins[0], slices.Clone(d.Logins[1:])
-	} else if len(d.Users) > 0 {
-		grants[0].subject = d.Users[0]
-	}
-	for _, user := range d.Users {
-		if grants[0].mayLogin(user) {
-			grants[0].users = append(grants[0].users, user)
-		} else {
-			grants = append(grants, grant{subject: user, users: []string{user}, binds: patternsOf([]string{}), expires: expires})
-		}
-	}
-	return grants
 }
 
 // TakeOver restores the users, groups and rights of a connection.

@@ -65,7 +65,7 @@ func (o *Writer) frameOf(slot uint32, c *conn.Conn, of *queue.Node) wire.Frame {
 func (o *Writer) SameFrame(d *handover.Conn) bool {
 	c := o.conns.Conn(d.Slot)
 	n := o.partly(c)
-	if n != nil && o.positions != nil && d.HeadLen != o.frameLen(d.Slot, c, n) { // older builds write no owner
+	if n != nil && o.positions != nil && d.HeadLen != o.frameLen(d.Slot, c, n) { // a frame that began without its owner
 		f := o.frameOf(d.Slot, c, n)
 		f.Owner = 0
 		o.begun[d.Slot] = f.Position()

@@ -15,7 +15,7 @@ import (
 
 // offersAllPositions reports whether the node accepts the ?gpos= of a request.
 func (g *GroupLogs) offersAllPositions(c *conn.Conn, r *wire.Request) bool {
-	return r.GroupPositions != nil && !c.Is(conn.FlagCheckUser) && (g.ordersBroadcasts == nil || g.ordersBroadcasts())
+	return r.GroupPositions != nil && !c.Is(conn.FlagCheckUser)
 }
 
 // Assigned starts the implicit subscription to a group that a connection has just joined, if its client wants one.

@@ -32,8 +32,7 @@ type GroupLogs struct {
 
 	onlyPositions bool // during advance: the connection's control frames are positions, which more may join
 
-	ordersBroadcasts func() bool   // see conn.Fleet
-	login            *wire.Request // from Tracker.Begin to Start.End, if the connection has conn.FlagAllPositions
+	login *wire.Request // from Tracker.Begin to Start.End, if the connection has conn.FlagAllPositions
 }
 
 // GroupMessage is an ordinary message that is being fanned out.

@@ -84,9 +84,8 @@ func New(r *conn.Records, messages *conn.Store, access *conn.Access, fleet conn.
 	t.retries = retries{node: t.node, window: fleet.DedupWindow, bySlot: map[uint32]map[messageID]*firstAttempt{}}
 	t.logs = &GroupLogs{
 		conns: r, node: r.Node(), loop: r.Loop, queues: r.Queues, tracker: t, out: out,
-		ordersBroadcasts: fleet.OrdersBroadcasts,
-		starting:         map[push.Handle][]*groupReplay{},
-		polls:            map[push.Handle][]grouplog.Log{},
+		starting: map[push.Handle][]*groupReplay{},
+		polls:    map[push.Handle][]grouplog.Log{},
 	}
 	return t, nil
 }
