@@ -111,8 +111,11 @@ prepare: ## fetch and build everything that "make test-all" needs
 deps: ## install the system packages and tools that "make test-all" needs
 	@scripts/test-deps.sh
 
-releases: ## build the earlier releases that tests compare with
+releases: ## build the last release, which tests compare with
 	@scripts/build-release.sh
+
+all-releases: ## build every release, for the long tests of stored data
+	@scripts/build-release.sh --all
 
 modules: $(RENDER)/node_modules/.package-lock.json $(JS)/node_modules/.package-lock.json
 
@@ -124,7 +127,7 @@ modules: $(RENDER)/node_modules/.package-lock.json $(JS)/node_modules/.package-l
 test-long: deps ## "make long" and "make fuzz", or the targets in LONG; takes hours
 	@$(MAKE) --no-print-directory -k -j1 $(LONG)
 
-long: prepare ## the tests with the tag "long", as root; ONLY=FOLDER selects some, as the next targets do
+long: prepare all-releases ## the tests with the tag "long", as root; ONLY=FOLDER selects some, as the next targets do
 soak-fleet: build ## long faults, a disaster, and random faults for NEMESIS (3m) with CLIENTS (30000)
 soak-fleet: ONLY = pushd/cluster/e2e/long_test.go pushd/node
 soak-hosts: prepare ## replace hosts, copy their disks, and restore whole fleets

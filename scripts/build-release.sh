@@ -1,13 +1,18 @@
 #!/bin/sh
 # Builds pushd, pushctl and keeper of earlier commits into the user's cache folder, where
-# internal/testsupport/testrelease finds them. Without arguments, it builds every commit that the tests use.
+# internal/testsupport/testrelease finds them. Without arguments, it builds the last release.
 #
-#   scripts/build-release.sh [COMMIT...]
+#   scripts/build-release.sh [--all | COMMIT...]
 set -eu
 cd "$(dirname "$0")/.."
 top=$PWD
 cache=${XDG_CACHE_HOME:-$HOME/.cache}/pushfleet
-[ $# -gt 0 ] || set -- $(sed -n 's/.* = "\([0-9a-f]*\)".*/\1/p' internal/testsupport/testrelease/testrelease.go)
+releases=$(sed -n 's/.* = "\([0-9a-f]*\)".*/\1/p' internal/testsupport/testrelease/testrelease.go)
+# shellcheck disable=SC2086 # The list is split on purpose.
+case ${1:-} in
+"") set -- "$(echo "$releases" | tail -n 1)" ;;
+--all) set -- $releases ;;
+esac
 say() { echo "build-release: $*" >&2; }
 work=$(mktemp -d)
 trap 'rm -r "$work"' EXIT

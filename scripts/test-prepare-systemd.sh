@@ -1,7 +1,7 @@
 #!/bin/sh
 # Downloads and builds everything that the tests in systemd/e2e need. Run it as root, and again after each change.
 #
-# The containers' root file system and the packages of earlier releases are made once, in the user's cache folder.
+# The containers' root file system and the package of the last release are made once, in the user's cache folder.
 # The package and the image of this checkout go to dist/e2e. Set DEB to test an existing package instead.
 set -eu
 cd "$(dirname "$0")/.."
@@ -58,26 +58,28 @@ released_package() {
 	GO
 	chmod +x "$work/go"
 	RELEASE=$cache/release-$1 GO=$work/go VERSION=$2 DIST=$work/$1/dist SOURCE_DATE_EPOCH=$(git log -1 --format=%ct "$1") \
-		"$work/$1/scripts/package.sh" >/dev/null
+		"$work/$1/scripts/release/package.sh" >/dev/null
 	mv "$work/$1"/dist/*.deb "$deb.part"
 	mv "$deb.part" "$deb"
 }
 
-# old.deb and new.deb differ from pushfleet.deb only in the version, and are not compressed, so they install faster.
+# old.deb, new.deb and too-old.deb differ from pushfleet.deb only in the version, and are not compressed, so they install faster.
 current_packages() {
-	built=${DEB:-$(VERSION=0.1.0 DIST=$work PROGRAMS=$out/bin scripts/release/package.sh)}
+	built=${DEB:-$(VERSION=0.9.0 DIST=$work PROGRAMS=$out/bin scripts/release/package.sh)}
 	cp "$built" "$out/pushfleet.deb"
 	dpkg-deb -R "$built" "$work/tree"
 	dpkg-deb --root-owner-group -Znone -b "$work/tree" "$out/old.deb" >/dev/null
 	sed -i 's/^Version: .*/Version: 9.9.9/' "$work/tree/DEBIAN/control"
 	dpkg-deb --root-owner-group -Znone -b "$work/tree" "$out/new.deb" >/dev/null
+	sed -i 's/^Version: .*/Version: 0.7.0/' "$work/tree/DEBIAN/control"
+	dpkg-deb --root-owner-group -Znone -b "$work/tree" "$out/too-old.deb" >/dev/null
 }
 
 # The second image is linked and packed in a different environment, and must be identical.
 current_images() {
-	built=$(VERSION=0.1.0 DIST=$work PROGRAMS=$out/bin scripts/release/image.sh)
+	built=$(VERSION=0.9.0 DIST=$work PROGRAMS=$out/bin scripts/release/image.sh)
 	mv "$built" "$out/image.tar"
-	built=$(umask 077 && TZ=Asia/Tokyo VERSION=0.1.0 DIST=$work PROGRAMS=$out/bin-again scripts/release/image.sh)
+	built=$(umask 077 && TZ=Asia/Tokyo VERSION=0.9.0 DIST=$work PROGRAMS=$out/bin-again scripts/release/image.sh)
 	mv "$built" "$out/image-again.tar"
 }
 
@@ -86,8 +88,6 @@ download=$!
 rm -f "$out"/*.deb "$out"/*.tar
 current_packages
 current_images
-released_package d0b9e33 0.1.0
-released_package 4e5daec9 0.3.0
-released_package 7759d291 0.4.0
+released_package 5af88bda 0.8.0
 GOARCH=arm64 CGO_ENABLED=0 go list -deps ./pushd ./keeper ./pushctl >/dev/null # downloads the modules for the type check
 wait $download

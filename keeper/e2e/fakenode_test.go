@@ -51,7 +51,7 @@ func startFakeNode(t testing.TB, c *keeperapi.Client, id string, schema keeperap
 func (n *fakeNode) Hello(definition bool) keeperapi.Hello {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	h := keeperapi.Hello{Join: keeperapi.Join{ID: n.id, Epoch: "e-" + n.schema.Hash(), Version: "0.1.0", Schema: n.schema.Hash()}}
+	h := keeperapi.Hello{Join: keeperapi.Join{ID: n.id, Epoch: "e-" + n.schema.Hash(), Version: "1.1.0", Schema: n.schema.Hash()}}
 	if len(n.notes) > 0 {
 		last := n.notes[len(n.notes)-1]
 		h.From, h.Knobs = last.position, keeperapi.Ack{Applied: last.revision}

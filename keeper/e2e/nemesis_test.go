@@ -94,7 +94,7 @@ func (n *nemesis) filled(i int) func() {
 	return free
 }
 
-// changed restarts a member with release 0.1.0, or back with this one.
+// changed restarts a member with the last release, or back with this one.
 func (n *nemesis) changed() func() { return n.change(n.follower()) }
 
 func (n *nemesis) changedLeader() func() { return n.change(n.k.leader()) }

@@ -15,17 +15,15 @@ import (
 	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
 )
 
-const release = testrelease.V010
-
-// released returns the keeper of the first release.
+// released returns the keeper of the last release.
 func released(t testing.TB) string {
 	t.Helper()
-	return filepath.Join(testrelease.Programs(t, release), "keeper")
+	return filepath.Join(testrelease.Programs(t, testrelease.Latest), "keeper")
 }
 
-// TestUpgrade replaces the members of the first release one by one, and one of
-// them back again: whoever leads, all hold the same, snapshots of each pass to
-// the others, and what the release does not know waits until it is gone.
+// TestUpgrade replaces the members of the last release one by one, and one of
+// them back again: whoever leads, all hold the same, and snapshots of each pass to
+// the others.
 func TestUpgrade(t *testing.T) {
 	old := released(t)
 	k := newKeepers(t, testlan.New(t), 3)
@@ -85,15 +83,10 @@ func TestUpgrade(t *testing.T) {
 	replace(0, "", false)
 	replace(1, "", false)
 	lead(t, k, 0)
-	first := k.client(testlan.Patience, 0) // the last has no backups yet
-	backup, err := first.Backup(t.Context())
+	backup, err := c.Backup(t.Context())
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := first.Restore(t.Context(), keeperapi.RestoreRequest{Backup: *backup}); code(err) != keeperapi.CodeVersion {
-		t.Errorf("restored though k3 does not know how: %v", err)
-	}
-	same()
 	replace(1, old, true)
 	replace(2, "", true)
 	replace(1, "", false)

@@ -146,11 +146,10 @@ func tries(t *testing.T, from, to, control *node, takes time.Duration) *report {
 	return &r
 }
 
-// Production and control run release 0.2.0, and the shadow
-// this one.
+// Production and control run the last release, and the shadow runs this build.
 func TestTeeOldAndNew(t *testing.T) {
 	t.Parallel()
-	old := filepath.Join(testrelease.Programs(t, testrelease.V020), "pushd")
+	old := filepath.Join(testrelease.Programs(t, testrelease.Latest), "pushd")
 	// A file of its own: processes that share one keep it warm in the caches of
 	// the machine for each other.
 	own := filepath.Join(t.TempDir(), "pushd")

@@ -52,7 +52,7 @@ func TestTemporaryShadowsAreBoundedAndRemoved(t *testing.T) {
 	}
 	f("killed", "", syscall.SIGKILL, -1)
 	f("the terminal is closed", "", syscall.SIGHUP, 3)
-	f("interrupted, with production on 0.4.0", filepath.Join(testrelease.Programs(t, testrelease.V040), "pushd"), syscall.SIGINT, 3)
+	f("interrupted, with production on the last release", filepath.Join(testrelease.Programs(t, testrelease.Latest), "pushd"), syscall.SIGINT, 3)
 }
 
 // inspectShadow checks the knobs and limits of a temporary shadow, and returns its process ID.

@@ -49,12 +49,12 @@ func curlBackEnd(name, query string, flags ...string) backEnd {
 func TestPublishThroughDefaultProxies(t *testing.T) {
 	t.Parallel()
 	goNow, jsNow := buildPublishers(t, "")
-	goOld, jsOld := buildPublishers(t, testrelease.V050)
+	goOld, jsOld := buildPublishers(t, testrelease.Latest)
 	backEnds := []backEnd{
 		libraryBackEnd("go", 4000, goNow), // more than nginx's 1 MiB in all
 		libraryBackEnd("js", 4000, jsNow),
-		libraryBackEnd("go-0.5.0", 1500, goOld),
-		libraryBackEnd("js-0.5.0", 1500, jsOld),
+		libraryBackEnd("go-released", 1500, goOld),
+		libraryBackEnd("js-released", 1500, jsOld),
 		curlBackEnd("curl", "", "--data-binary", "@-"),
 		curlBackEnd("curl-stream", "?results=each", "-T", "-", "-H", "Expect:"), // Expect would hide the fault of Caddy and Traefik
 		curlBackEnd("curl-stream-expect", "", "-T", "-"),

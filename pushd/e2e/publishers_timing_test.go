@@ -91,13 +91,13 @@ func BenchmarkSequentialSends(b *testing.B) {
 	f("js", jsCommand)
 }
 
-// BenchmarkStreamAtFullRate compares this build with release 0.5.0. The messages have 200 B and go to users who are
+// BenchmarkStreamAtFullRate compares this build with the last release. The messages have 200 B and go to users who are
 // not connected, so that only the stream is measured. Each iteration is a round of both, and the results are medians:
 // run it with -benchtime 5x.
 func BenchmarkStreamAtFullRate(b *testing.B) {
 	f := func(name, query string, lines int, sized bool) {
 		b.Run(name, func(b *testing.B) {
-			now, old := startPushd(b), serving(b, launchAt(b, filepath.Join(testrelease.Programs(b, testrelease.V050), "pushd")))
+			now, old := startPushd(b), serving(b, launchAt(b, filepath.Join(testrelease.Programs(b, testrelease.Latest), "pushd")))
 			var body []byte
 			for i := range lines {
 				body = fmt.Appendf(body, `{"user":"user-%d","data":"%0200d"}`+"\n", i%10_000, i)
@@ -112,7 +112,7 @@ func BenchmarkStreamAtFullRate(b *testing.B) {
 				return rate
 			}
 			for b.Loop() {
-				results.add("rate-now/0.5.0", rate("now", now)/rate("0.5.0", old))
+				results.add("rate-now/released", rate("now", now)/rate("released", old))
 			}
 			results.reportMedians(b)
 		})

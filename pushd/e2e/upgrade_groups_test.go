@@ -41,10 +41,9 @@ func upgradeKeepsGroupLog(t *testing.T, b *builds) {
 	}
 }
 
-// Release 0.3.0 takes each group log and last value only once, at the switch.
 func TestUpgradeAndRollbackKeepGroups(t *testing.T) {
 	t.Parallel()
-	old, current := filepath.Join(testrelease.Programs(t, testrelease.V030), "pushd"), filepath.Join(bin, "pushd")
+	old, current := filepath.Join(testrelease.Programs(t, testrelease.Latest), "pushd"), filepath.Join(bin, "pushd")
 	installed := filepath.Join(t.TempDir(), "pushd")
 	install := func(program string) {
 		if out, err := exec.Command("install", program, installed).CombinedOutput(); err != nil {

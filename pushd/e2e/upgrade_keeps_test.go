@@ -124,19 +124,13 @@ func TestUpgradeKeeps(t *testing.T) {
 	t.Run("build", func(t *testing.T) { upgradeKeeps(t, b, b.versions[0], b.versions[1]) })
 	t.Run("group log", func(t *testing.T) { upgradeKeepsGroupLog(t, b) })
 	t.Run("events", func(t *testing.T) { upgradeKeepsEvents(t, b) })
-	upgradeAndRollBack(t, b, testrelease.Latest)
-}
-
-func upgradeAndRollBack(t *testing.T, b *builds, commits ...string) {
-	for _, commit := range commits {
-		// A copy, because the cache may be on another file system than the hard links to it.
-		old := filepath.Join(t.TempDir(), "released")
-		if out, err := exec.Command("cp", filepath.Join(testrelease.Programs(t, commit), "pushd"), old).CombinedOutput(); err != nil {
-			t.Fatalf("%v: %s", err, out)
-		}
-		t.Run("from "+commit, func(t *testing.T) { upgradeKeeps(t, b, old, b.versions[0]) })
-		t.Run("back to "+commit, func(t *testing.T) { upgradeKeeps(t, b, b.versions[0], old) })
+	// A copy, because the cache may be on another file system than the hard links to it.
+	old := filepath.Join(t.TempDir(), "released")
+	if out, err := exec.Command("cp", filepath.Join(testrelease.Programs(t, testrelease.Latest), "pushd"), old).CombinedOutput(); err != nil {
+		t.Fatalf("%v: %s", err, out)
 	}
+	t.Run("from the last release", func(t *testing.T) { upgradeKeeps(t, b, old, b.versions[0]) })
+	t.Run("back to the last release", func(t *testing.T) { upgradeKeeps(t, b, b.versions[0], old) })
 }
 
 func upgradeKeeps(t *testing.T, b *builds, from, to string) {

@@ -108,15 +108,15 @@ sed -i 's/^#node_name = .*/node_name = "mine"/' /etc/pushd/pushd.toml`)
 	}
 }
 
-// TestUpgradeOfAReleaseThatCannotHandOver upgrades with a client connected, first
+// TestUpgradeOfANodeThatCannotHandOver upgrades with a client connected, first
 // as an administrator who has set nothing and then as one who wants restarts.
-func TestUpgradeOfAReleaseThatCannotHandOver(t *testing.T) {
+func TestUpgradeOfANodeThatCannotHandOver(t *testing.T) {
 	t.Parallel()
-	needsRelease(t, "0.1.0")
 	m := boot(t)
-	m.says(shortDrain+`dpkg -i /srv/0.1.0.deb
-systemctl enable --now pushd
-systemd-run --unit=ann pushctl listen ann`, "nothing is started") // the text of that release
+	m.run(shortDrain + `dpkg -i /mnt/old.deb
+printf '[Service]\nExecReload=\nExecReload=/bin/false\n' >/etc/systemd/system/pushd.service.d/no-handover.conf
+systemctl daemon-reload; systemctl enable --now pushd
+systemd-run --unit=ann pushctl listen ann`)
 	heard := func() string { return m.run("journalctl --sync; journalctl --no-pager -o cat -u ann") }
 	m.until("ann is connected", func() bool { return strings.Contains(heard(), "hello") })
 	before := m.show("pushd", "MainPID")

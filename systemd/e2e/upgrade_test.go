@@ -65,8 +65,7 @@ func TestSupervisionAfterAnUpgrade(t *testing.T) {
 		})
 	}
 	f("current", "[ -e /usr/bin/pushd ] || dpkg -i /mnt/old.deb", "systemctl reload pushd")
-	f("0.3.0", "dpkg -i /srv/0.3.0.deb", "dpkg -i /mnt/new.deb")
-	f("0.4.0", "dpkg -i /srv/0.4.0.deb", "dpkg -i /mnt/new.deb")
+	f("0.8.0", "dpkg -i /srv/0.8.0.deb", "dpkg -i /mnt/new.deb")
 }
 
 func TestSupervisionWhileTheOldProcessRuns(t *testing.T) {
@@ -90,17 +89,4 @@ printf '[Service]\nExecStartPost=+/bin/sh -c "until test -e /run/proceed; do sle
 systemctl daemon-reload; systemctl start --no-block pushd`)
 	m.until("the old program runs", func() bool { return m.show("pushd", "SubState") == "start-post" })
 	m.upgrade(`dpkg -i /mnt/new.deb | while read -r line; do case $line in *"waiting for pushd"*) touch /run/proceed ;; esac; done`)
-}
-
-func TestUpgradeClosesAnonymousClientsOfAPusherApplication(t *testing.T) {
-	t.Parallel()
-	needsRelease(t, "0.3.0")
-	m := boot(t)
-	m.run(`dpkg -i /srv/0.3.0.deb
-printf '[shop]\nid = "1"\nkey = "k"\nsecrets = ["7ad3773142a6692b25b8"]\n' >/etc/pushd/pusher.toml
-mkdir /etc/systemd/system/pushd.service.d
-printf '[Service]\nExecStart=\nExecStart=/usr/bin/pushd --app shop --pusher-apps /etc/pushd/pusher.toml\n' >/etc/systemd/system/pushd.service.d/shop.conf
-systemctl daemon-reload; systemctl start pushd`)
-	m.says(strings.Replace(openStream, "user=ann", "user=ann&group=shop:private-a", 1)+"dpkg -i /mnt/new.deb; timeout 180 cat <&3",
-		"upgraded without dropping", `"code":4000`)
 }

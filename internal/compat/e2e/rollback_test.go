@@ -141,10 +141,11 @@ func (f *installation) chat() (stop func()) {
 	}
 }
 
-// rollBack follows the general steps of docs/guides/upgrades.md.
-func rollBack(t *testing.T, replicas int, release, version string) {
-	old := testrelease.Programs(t, release)
-	f := newInstallation(t, replicas)
+// The rollback follows the steps of docs/guides/upgrades.md.
+func TestRollbackKeepsQuietUsers(t *testing.T) {
+	t.Parallel()
+	old := testrelease.Programs(t, testrelease.Latest)
+	f := newInstallation(t, 1)
 	f.addQuietUsers()
 	f.flood("before", 4)
 	stop := f.chat()
@@ -155,7 +156,7 @@ func rollBack(t *testing.T, replicas int, release, version string) {
 	f.restartKeeper()
 
 	for _, n := range f.nodes {
-		if v, _ := versionOf(n); !strings.HasPrefix(v.Version, version) {
+		if v, _ := versionOf(n); !strings.HasPrefix(v.Version, "0.8.0") {
 			t.Fatalf("%s runs %q", v.Node, v.Version)
 		}
 	}
@@ -168,48 +169,5 @@ func rollBack(t *testing.T, replicas int, release, version string) {
 			t.Fatalf("%s has lost their message: %s", user, history)
 		}
 		expectMessages(n, "user="+user, "waits", "waits")
-	}
-}
-
-func TestRollbackOfASingleHostKeepsQuietUsers(t *testing.T) {
-	t.Parallel()
-	rollBack(t, 1, testrelease.V060, "0.6.0")
-}
-
-func TestRollbackIsRefusedUntilItsCommandsHaveRun(t *testing.T) {
-	t.Parallel()
-	old := testrelease.Programs(t, testrelease.V060)
-	f := newInstallation(t, 1)
-	f.addQuietUsers()
-	n := f.nodes[0]
-	state := filepath.Join(n.Dir, "state")
-	recovered := filepath.Join(state, "aside/recovered-20270101T000000Z")
-	for _, dir := range []string{recovered, filepath.Join(state, "aside/alone.1/jetstream/$G/streams")} {
-		if err := os.MkdirAll(dir, 0o700); err != nil {
-			t.Fatal(err)
-		}
-	}
-	deny := func(value string) {
-		f.mustRun("knob", "set", "conns.deny", value, "--now", "--all", "--why", "test")
-	}
-	deny(`["192.0.2.0/24, 198.51.100.0/24"]`)
-	n.Eventually("the knob to arrive", func() bool { return strings.Contains(n.Get("/v1/knobs"), "198.51.100.0") })
-
-	f.install(old)
-	for _, command := range []string{"upgrade", "restart"} {
-		out, err := f.pushctl(command)
-		if err == nil || !strings.Contains(out, "pushctl knob set conns.deny 192.0.2.0/24,198.51.100.0/24") || !strings.Contains(out, "rm -r "+recovered) {
-			t.Fatalf("%s: %v\n%s", command, err, out)
-		}
-	}
-	deny("192.0.2.0/24,198.51.100.0/24")
-	n.Eventually("the knob to arrive", func() bool { return strings.Contains(n.Get("/v1/knobs"), "192.0.2.0/24,198.51.100.0/24") })
-	if err := os.Remove(recovered); err != nil {
-		t.Fatal(err)
-	}
-	f.mustRun("upgrade")
-	f.addQuietUsers()
-	if response := n.Call("POST", "/v1/erase", `{"user":"quiet-0"}`); !strings.Contains(response, "alone.1") {
-		t.Errorf("the older release overlooks the store that was set aside: %s", response)
 	}
 }

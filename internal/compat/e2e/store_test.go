@@ -111,12 +111,10 @@ func checkMessages(n *testprogram.Node, pos string) {
 	}
 }
 
-// TestStoreWrittenByReleases has each release write new messages, because the messages of the samples expire.
-func TestStoreWrittenByReleases(t *testing.T) {
+// The release writes new messages, because the messages of the samples expire.
+func TestStoreWrittenByTheLastRelease(t *testing.T) {
 	t.Parallel()
-	for _, release := range testrelease.All()[1:] { // 0.1.0 has no store
-		t.Run(release, func(t *testing.T) { testStoreWrittenBy(t, testrelease.Programs(t, release)) })
-	}
+	testStoreWrittenBy(t, testrelease.Programs(t, testrelease.Latest))
 }
 
 func testStoreWrittenBy(t *testing.T, old string) {

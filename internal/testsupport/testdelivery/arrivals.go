@@ -39,7 +39,7 @@ func (c *clientCheck) checkArrivals() {
 		if m.Stored {
 			c.reached[delivery{e.Message, name}] = true
 		}
-		if m.Unordered || c.OldRelease && !m.Stored && !name.isUser() {
+		if m.Unordered {
 			continue
 		}
 		s := sequence{m.Publisher, name, m.Stored}
@@ -76,7 +76,7 @@ func (h *History) leftWithFailedNode(m *Message) bool {
 func (c *clientCheck) checkRepeat(earlier, later int, name Name) {
 	e := c.events[later]
 	m := &c.Messages[e.Message]
-	if (c.OldRelease || c.rolledBack(m)) && m.retried() { // a restored store has forgotten the IDs
+	if c.rolledBack(m) && m.retried() { // a restored store has forgotten the IDs
 		return
 	}
 	lostPosition := slices.ContainsFunc(c.events[earlier:later], func(e event) bool { return c.reloads(&e, name) })

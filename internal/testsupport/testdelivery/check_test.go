@@ -229,17 +229,6 @@ func TestLateCopyAfterAMove(t *testing.T) {
 	f("0 1 resume@34 2@35 2@36 3 4 5", "duplicate", conditions...) // the first copy was not replayed
 }
 
-func TestOldRelease(t *testing.T) {
-	f := checkOf(t)
-	old := func(h *History) { h.OldRelease = true }
-	f("0 1 gap@31 3 5 4 gap", "", old)
-	f("0 1 3 4 5", "silent loss", old)
-	f("0 1 3 4 5", "", old, down(bystander))
-	f("0 1 3 4 5", "silent loss", old, fails(Failure{Node: bystander, From: 40, To: 70}))
-	f("0 1 2 2 3 4 5", "duplicate", old)
-	f("0 1 2 2 3 4 5", "", old, func(h *History) { h.Messages[2].Entries = []int{entry, spare} })
-}
-
 func TestSharedState(t *testing.T) {
 	f := func(o Outcome, readings, want string, failures ...Failure) {
 		t.Helper()

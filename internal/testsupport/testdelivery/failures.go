@@ -35,9 +35,6 @@ func (h *History) lostMajority(from, to time.Duration) bool {
 
 // bystandersOnly reports whether a message's entry nodes, a gateway and a majority worked while it was under way.
 func (h *History) bystandersOnly(m *Message, gateway int) bool {
-	if h.OldRelease {
-		return false
-	}
 	return !h.failed(m.Sent, m.Answered, gateway) && !h.failed(m.Sent, m.Answered, m.Entries...) && !h.lostMajority(m.Sent, m.Answered)
 }
 
@@ -54,9 +51,6 @@ func (h *History) deadline(r *Request) time.Duration {
 
 // binding reports whether the fleet has promised to carry out a request, or to report its loss.
 func (h *History) binding(r *Request) bool {
-	if h.OldRelease && slices.ContainsFunc(h.Failures, func(f Failure) bool { return f.overlaps(r.Sent, r.Answered) }) {
-		return false
-	}
 	if r.Outcome != Partial {
 		return r.Outcome == Success
 	}

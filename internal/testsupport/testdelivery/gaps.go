@@ -15,7 +15,7 @@ func (c *clientCheck) checkGaps() {
 		case !e.Gap:
 		case e.needed:
 			c.report.Counts["gap for a loss"]++
-		case c.OldRelease || c.Moved || c.nodeCannotKnow(e) || c.loginUnconfirmed(e) || c.loginUnheard(e) || c.resumeAtRisk(e) || c.messageAtRisk(e):
+		case c.Moved || c.nodeCannotKnow(e) || c.loginUnconfirmed(e) || c.loginUnheard(e) || c.resumeAtRisk(e) || c.messageAtRisk(e):
 			c.report.Counts["gap for a possible loss"]++
 		default:
 			if at := slices.IndexFunc(upgrades, func(u Upgrade) bool { return c.absentDuring(u, e) }); at >= 0 {

@@ -26,10 +26,6 @@ type History struct {
 	GapMax   time.Duration // how long after a message, or after the end of a failure, the gap may arrive
 	Offline  time.Duration // how long before the close of a connection its node assumes that the client was offline
 	DelayMax time.Duration // of a message whose own nodes work; 0 if the history's clock cannot show that
-
-	// OldRelease says that some nodes run release 0.3.0 or earlier. Such a fleet can send extra gaps, deliver a retry
-	// again, reorder the ordinary messages of a group, and lose one in silence while a node fails.
-	OldRelease bool
 }
 
 // Name is a user or a group. The zero Name is everyone.

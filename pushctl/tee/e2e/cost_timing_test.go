@@ -36,11 +36,11 @@ func teeCost(b *testing.B, c *crowd) (tap, rise float64) {
 	return tap, with / without
 }
 
-// BenchmarkTeeCost compares this build with release 0.7.0, in alternating rounds.
+// BenchmarkTeeCost compares this build with the last release, in alternating rounds.
 func BenchmarkTeeCost(b *testing.B) {
 	const rounds = 7
 	w := workload{users: 300, tls: true, tokens: true, visit: 30 * time.Second, path: "/v1/send", direct: 500, private: 300, rooms: 20}
-	released := startCrowd(b, startProgram(b, filepath.Join(testrelease.Programs(b, testrelease.V070), "pushd"), w, ""), w, 1)
+	released := startCrowd(b, startProgram(b, filepath.Join(testrelease.Programs(b, testrelease.Latest), "pushd"), w, ""), w, 1)
 	current := startCrowd(b, startNode(b, w, ""), w, 1)
 	var taps, rises []float64
 	for range rounds {

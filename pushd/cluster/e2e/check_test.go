@@ -35,7 +35,7 @@ func (c *crowd) check(t testing.TB) {
 
 // record describes the run for the checker.
 func (c *crowd) record() *testdelivery.History {
-	h := &testdelivery.History{Nodes: len(c.fleet.nodes), GapMax: isolatedGapMax + c.dead + backoffMax, OldRelease: c.h.oldRelease}
+	h := &testdelivery.History{Nodes: len(c.fleet.nodes), GapMax: isolatedGapMax + c.dead + backoffMax}
 	h.Offline = c.dead + stallMin // the client notices a close later than its node
 	for i := range c.devices {
 		h.Clients = append(h.Clients, c.recordClient(i))

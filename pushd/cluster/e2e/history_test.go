@@ -21,7 +21,6 @@ type history struct {
 	clients []client
 
 	movedPrefix  string // of the users who were moved to another shard
-	oldRelease   bool   // some nodes run an earlier release
 	rollbacks    []testdelivery.Rollback
 	upgrades     []testdelivery.Upgrade
 	noBroadcasts atomic.Bool

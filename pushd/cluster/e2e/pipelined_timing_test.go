@@ -19,14 +19,13 @@ import (
 )
 
 // BenchmarkPipelined measures the time for 1,000 pipelined requests to different users on three nodes. The other
-// nodes are 1 ms away from the publisher's node. Fleets of this build alternate with fleets of two releases.
+// nodes are 1 ms away from the publisher's node. Fleets of this build alternate with fleets of the last release.
 func BenchmarkPipelined(b *testing.B) {
 	programs := [][2]string{
 		{"current", testlan.Program("pushd")},
-		{"0.3.0", filepath.Join(testrelease.Programs(b, testrelease.V030), "pushd")},
-		{"0.4.0", filepath.Join(testrelease.Programs(b, testrelease.V040), "pushd")},
+		{"released", filepath.Join(testrelease.Programs(b, testrelease.Latest), "pushd")},
 	}
-	for _, p := range slices.Concat(programs, programs[:2]) {
+	for _, p := range slices.Concat(programs, programs) {
 		b.Run(p[0], func(b *testing.B) {
 			const users, rounds = 1000, 5
 			f := startFleetOn(b, 3, func(n *node) { n.program = p[1] }, "--knob", "publish.wait=30s")

@@ -108,43 +108,6 @@ func replaceAllHosts(t *testing.T, replace func(j *joined, old *node, host strin
 	j.do("n6", "backup", "--root", j.nodes[2].state) // with the fleet's passphrase, which a spare gets with its keeper
 }
 
-// TestReplaceHostDuringUpgrade joins a spare to a fleet of release 0.5.0, rolls it back, and removes a host while the
-// keepers cannot record a promotion yet. The spare takes over once they can.
-func TestReplaceHostDuringUpgrade(t *testing.T) {
-	j, old := newJoined(t, rolesFlags()), testrelease.Programs(t, testrelease.V050)
-	j.release = old
-	j.nodes = []*node{j.setUp("n1", "init")}
-	for _, host := range []string{"n2", "n3"} {
-		j.nodes = append(j.nodes, j.setUp(host, "join", j.invite()))
-	}
-	j.voters()
-	traffic := startStoring(t, j.nodes[0])
-	restart := func(n *node, release string) {
-		j.keepers[n].Term(t)
-		j.release = release
-		k := testlan.Launch(t, n.id, j.program("keeper"), "--config", n.state+"/etc/keeper/keeper.toml")
-		t.Cleanup(k.Kill)
-		j.keepers[n], j.release = k, ""
-	}
-	j.release = ""
-	spare := j.setUp("n4", "join", j.invite())
-	testlan.Eventually(t, "the spare is on standby", func() bool { return j.keepers[spare].Logged("on standby") })
-	restart(spare, old)
-	testlan.Eventually(t, "the older keeper runs", func() bool { return j.keepers[spare].Logged("has not joined a cluster yet") })
-	restart(spare, "")
-
-	restart(j.nodes[0], "")
-	j.succeeds("keeper", "transfer", "n1")
-	j.says("spare: n4", "status", "-o", "json")
-	j.removes("n3", "moves to n4")
-	j.says("no loss of a host is safe: 2 working keepers", "status", "-o", "json")
-	traffic.advance("two keepers")
-	restart(j.nodes[1], "")
-	j.says("the loss of any one host", "status", "-o", "json")
-	traffic.advance("three keepers")
-	traffic.check(spare)
-}
-
 // TestRecoverWithSpares loses two of five hosts, which were keepers. The spares take over after the recovery.
 func TestRecoverWithSpares(t *testing.T) {
 	j := startJoined(t, rolesFlags())
@@ -311,48 +274,6 @@ func TestCancelledRemovalWithARunningSuccessor(t *testing.T) {
 	}
 	j.voters()
 	j.isSafe(3)
-}
-
-// TestSpareOfRelease060 upgrades a fleet in which a spare holds a replica, and rolls it back after the replica has moved.
-func TestSpareOfRelease060(t *testing.T) {
-	j, old := newJoined(t, rolesFlags()), testrelease.Programs(t, testrelease.V060)
-	j.release = t.TempDir()
-	install := func(dir string) {
-		for _, name := range []string{"pushd", "keeper", "pushctl"} {
-			(&node{t: t, program: j.program(name)}).install(filepath.Join(dir, name))
-		}
-	}
-	install(old)
-	j.nodes = []*node{j.setUp("n1", "init"), j.setUp("n2", "join", j.invite())}
-	j.do("n3", "join", j.invite(), "--name", "n3", "--root", j.home+"/late")
-	spare := j.setUp("n4", "join", j.invite())
-	j.says("3 of 3 replicas in sync", "store")
-	j.nodes = append(j.nodes, j.bootRoot("n3", j.home+"/late"), spare)
-	j.voters()
-	traffic := startStoring(t, spare)
-	switchTo := func(dir string) {
-		install(dir)
-		for _, n := range j.nodes {
-			j.keepers[n].Term(t)
-			j.keepers[n] = testlan.Launch(t, n.id, j.program("keeper"), "--config", n.state+"/etc/keeper/keeper.toml")
-			t.Cleanup(j.keepers[n].Kill)
-			j.voters()
-		}
-		j.says("the loss of any one host; spare: n4", "status", "-o", "json")
-		for _, n := range j.nodes {
-			n.upgrade()
-			j.voters()
-		}
-		traffic.advance("the programs in " + dir)
-		j.isSafe(4)
-	}
-	switchTo(filepath.Dir(testlan.Program("pushd")))
-	j.do("", "invite", "--gateway")
-	switchTo(old)
-	traffic.stop()
-	spare.proc.Kill()
-	j.voters()
-	traffic.check(j.nodes[2])
 }
 
 // TestCopiedDisk boots a copy of a running host, gives the copy another address, and then reuses the host's name.

@@ -18,10 +18,10 @@ import (
 )
 
 // BenchmarkTLSDrain drains a node with 10,000 TLS clients, which move to a second node with their session tickets.
-// It reports that node's CPU time, for this build and for release 0.4.0, whose nodes share no ticket keys.
+// It reports that node's CPU time, for this build and for the last release.
 func BenchmarkTLSDrain(b *testing.B) {
 	const clients = 10_000
-	for _, p := range [][2]string{{"current", testlan.Program("pushd")}, {"0.4.0", filepath.Join(testrelease.Programs(b, testrelease.V040), "pushd")}} {
+	for _, p := range [][2]string{{"current", testlan.Program("pushd")}, {"released", filepath.Join(testrelease.Programs(b, testrelease.Latest), "pushd")}} {
 		b.Run(p[0], func(b *testing.B) {
 			files := tlstest.New(b).Issue(b.TempDir(), "push.test")
 			f := startFleetOn(b, 2, func(n *node) {

@@ -43,7 +43,6 @@ func rollFleet(t *testing.T, release string, order []int) {
 			n.install(old)
 		}, slices.Concat(flags, []string{"--inbox", "3"})...)
 	}, func(c *crowd, check *publisher) {
-		c.h.oldRelease = release == testrelease.V030
 		var upgraded [3]bool
 		for _, i := range order {
 			program := testlan.Program("pushd")

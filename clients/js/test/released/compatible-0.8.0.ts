@@ -9,7 +9,9 @@ import * as react from "../../src/react.js";
 import type * as oldReact from "./react-0.8.0.js";
 import * as backend from "../../src/backend.js";
 import type * as oldBackend from "./backend-0.8.0.js";
-import type { Keeps } from "./compatible.js";
+
+/** New has every field of Old, optional ones too. */
+type Keeps<Old, New extends Record<keyof Old, unknown>> = [Old, New];
 
 export const modules: [typeof oldIndex, typeof oldPublish, typeof oldRooms, typeof oldReact, typeof oldBackend] = [index, publish, rooms, react, backend];
 

@@ -1,5 +1,5 @@
 // Publisher sends the messages on its standard input, one on each line, and prints the ID of each confirmed message.
-// It builds with the library of any release since 0.2.0.
+// It builds with the library of this build and of the last release.
 //
 //	publisher URL TOKEN together|sequential|plain
 //

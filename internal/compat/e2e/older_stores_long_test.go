@@ -1,4 +1,4 @@
-//go:build e2e
+//go:build e2e && long
 
 package e2e
 
@@ -15,10 +15,16 @@ import (
 	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
 )
 
+func TestStoresWrittenByOlderReleases(t *testing.T) {
+	for _, release := range testrelease.Older() {
+		t.Run(release, func(t *testing.T) { testStoreWrittenBy(t, testrelease.Programs(t, release)) })
+	}
+}
+
 // In release 0.6.0, the NATS server applies inbox.messages_max. Later nodes do that themselves.
-func TestCountLimitThroughUpgradeAndRollback(t *testing.T) {
+func TestNodesTakeOverTheCountLimit(t *testing.T) {
 	t.Parallel()
-	old, state, keeper := testrelease.Programs(t, testrelease.V060), t.TempDir(), testmachine.Address(t)
+	old, state := testrelease.Programs(t, testrelease.V060), t.TempDir()
 	const limit = "inbox.messages_max=3"
 	sent := 0
 	// use overfills a room through a node.
@@ -40,44 +46,22 @@ func TestCountLimitThroughUpgradeAndRollback(t *testing.T) {
 	}
 	phase := func(name, programs string, run func(*testprogram.Node)) {
 		if !t.Run(name, func(t *testing.T) {
-			run(testprogram.Start(t, programs, state, "--inbox", "1", "--knob", limit, "--keeper-api", keeper))
+			run(testprogram.Start(t, programs, state, "--inbox", "1", "--knob", limit))
 		}) {
 			t.FailNow()
 		}
-	}
-	gateway := func(t *testing.T, programs string) *testprogram.Node {
-		n := testprogram.Launch(t, programs, "", "--node-name", fmt.Sprint("gateway-", sent), "--keeper", keeper, "--knob", limit)
-		n.WaitReady()
-		return n
 	}
 	phase("old store", old, func(n *testprogram.Node) {
 		n.Store(`"user":"quiet"`, "waits", "1")
 		use(n)
 	})
-	awaitLimit := func(n *testprogram.Node, byNodes bool) {
-		n.T.Helper()
-		n.Eventually(fmt.Sprint("the nodes to apply the limit: ", byNodes), func() bool {
-			config, err := os.ReadFile(filepath.Join(state, "inbox/alone/jetstream/$G/streams/PUSH/meta.inf"))
-			return err == nil && bytes.Contains(config, []byte("pushfleet.count")) == byNodes
-		})
-	}
 	phase("upgrade", bin, func(n *testprogram.Node) {
 		use(n)
-		awaitLimit(n, true)
+		n.Eventually("the nodes to apply the limit", func() bool {
+			config, err := os.ReadFile(filepath.Join(state, "inbox/alone/jetstream/$G/streams/PUSH/meta.inf"))
+			return err == nil && bytes.Contains(config, []byte("pushfleet.count"))
+		})
 		use(n)
 	})
 	phase("restart", bin, use)
-	phase("rollback", old, func(n *testprogram.Node) {
-		use(n)
-		use(gateway(n.T, bin))
-	})
-	phase("second upgrade, and an older gateway", bin, func(n *testprogram.Node) {
-		awaitLimit(n, true)
-		use(n)
-		older := gateway(n.T, old)
-		awaitLimit(n, false)
-		use(n)
-		older.Eventually("the gateway to poll the limit", func() bool { return strings.Contains(older.Get("/v1/stats"), `"retention":{"messages_max":3,`) })
-		use(older)
-	})
 }
