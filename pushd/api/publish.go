@@ -41,7 +41,7 @@ func (p *Server) servePublish(w http.ResponseWriter, r *http.Request) {
 	switch size := r.ContentLength; {
 	case size >= 0 && size <= bufferFree:
 		p.serveBatch(w, r, o)
-	case size > 0 && o.each && p.buffers.take(size): // each line waits for its outcome, so held results could be very late
+	case size > 0 && o.each && p.buffers.take(size): // the lines wait for their outcomes, so held results could be very late
 		defer p.buffers.free(size)
 		p.serveBatch(w, r, o)
 	default:

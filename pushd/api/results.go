@@ -44,7 +44,7 @@ type results struct {
 	timer   *time.Timer // nil until it is needed
 	armed   bool
 	closed  bool
-	now     totals // of the lines; counts are in the receipt
+	now     totals // of the lines; counts are in the receipt, except for those of line
 	sent    totals
 	waiting []byte // lines ready to be written
 	bad     uint64
@@ -150,19 +150,17 @@ func (t totals) since(old *totals) totals {
 	return t
 }
 
-// line reports one line for ?results=each. Unless the line was refused, it adds the outcomes since the previous line.
+// line reports one line for ?results=each, with the outcomes of its message unless it was refused.
 // Only a live stream gets the result at once. Otherwise many results share a write.
-func (w *results) line(r pushdapi.PublishResult, fleet broker.Fleet) {
+func (w *results) line(r pushdapi.PublishResult, d receipt.Counts, fleet broker.Fleet) {
 	w.mu.Lock()
 	w.now.lines++
-	now := totals{w.now.lines, w.receipt.Counts()}
-	d := now.since(&w.sent)
-	w.sent = now
+	w.now.Add(&d)
 	if r.Code == "" {
 		if d.NotStored() > 0 { // without a code, which would tell the libraries not to retry
-			r.Error = notStoredText(&d.Counts)
+			r.Error = notStoredText(&d)
 		}
-		r.Result = broker.Result(d.Counts)
+		r.Result = broker.Result(d)
 		r.Isolated = d.Dropped[push.DropUnreachable] > 0 && fleet != nil && fleet.CutOff()
 	} else {
 		w.bad++
@@ -198,6 +196,7 @@ func (w *results) finish(failure string) {
 	w.writing.Lock() // waits for a fire under way
 	defer w.writing.Unlock()
 	counts := w.receipt.Counts()
+	counts.Add(&w.now.Counts)
 	last := pushdapi.PublishResult{Lines: w.now.lines, Done: true, Result: broker.Result(counts)}
 	var reasons []string
 	status := http.StatusOK

@@ -20,6 +20,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/api/httpconn"
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/message"
+	"github.com/pushfleet/pushfleet/pushd/message/receipt"
 	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
 )
 
@@ -54,6 +55,8 @@ type stream struct {
 	lineMax int
 	skip    bool   // in a line that is too long
 	line    uint64 // number of the line at the start of buf
+
+	launched []pushdapi.PublishResult // with ?results=each: the number and ID of each line whose message is under way
 }
 
 // open prepares a stream, except for its input, its buffer and its results. The caller must close s.out.
@@ -237,10 +240,12 @@ func (s *stream) take() {
 	s.work(s.split)
 }
 
-// work runs f, which fills a batch, and posts the batch. With ?results=each, every line is a batch of its own.
+// work runs f, which fills a batch, and posts the batch. With ?results=each, every line is a batch of its own, and work
+// waits for their outcomes.
 func (s *stream) work(f func()) {
 	if s.results.each {
 		f()
+		s.collect()
 		return
 	}
 	if !s.out.Begin() {
@@ -298,14 +303,13 @@ func (s *stream) endLine(line []byte) {
 	if len(bytes.TrimSpace(line)) == 0 {
 		return
 	}
-	if s.results.each {
-		if s.results.beforeWait(); !s.out.Begin() {
-			return // the node was upgraded, so this line gets no result
-		}
-	}
 	m := &s.message
 	if err := s.p.accept(s.grant, line, m, false); err != nil {
 		s.refuse(number, err)
+		return
+	}
+	if s.results.each {
+		s.launch(number, m)
 		return
 	}
 	if s.out.NeedsOwnTurn(m) {
@@ -313,30 +317,47 @@ func (s *stream) endLine(line []byte) {
 			return // the node was upgraded, so this line gets no result
 		}
 	}
-	if s.out.Add(m); s.results.each {
-		s.answer(number, string(m.ID.Val))
-	}
+	s.out.Add(m)
 }
 
 func (s *stream) refuse(number uint64, err error) {
 	s.meter.Refused(tokenName(s.grant), codeOf(err), err.Error())
 	s.out.Reject(isOversize(err))
-	if s.results.each { // the batch is empty, and writing the result may block
-		s.out.End()
-		s.results.line(refused(number, err), nil)
+	if s.results.each {
+		s.collect()
+		s.results.line(refused(number, err), receipt.Counts{}, nil)
 		return
 	}
 	s.results.badLine(number, err)
 }
 
-// answer posts one line's message and waits for its outcome. It holds no slot of publish.concurrency while it
-// waits.
-func (s *stream) answer(number uint64, id string) {
-	s.out.End()
-	if s.out.Receipt.Pending() > 0 {
-		ctx, cancel := context.WithTimeout(context.Background(), s.wait)
-		s.out.Await(ctx)
-		cancel()
+// launch publishes a line of ?results=each. Its message shares the way with the earlier ones, as far as that keeps
+// their order.
+func (s *stream) launch(number uint64, m *message.Message) {
+	if !s.out.MayLaunch(m) {
+		s.collect()
 	}
-	s.results.line(pushdapi.PublishResult{Line: number, ID: id}, s.p.broker.Fleet) // blocks while the publisher does not read
+	s.results.beforeWait()
+	err := s.out.Launch(m)
+	if err == broker.ErrBusy {
+		s.collect()
+		err = s.out.Launch(m)
+	}
+	switch err {
+	case nil:
+		s.launched = append(s.launched, pushdapi.PublishResult{Line: number, ID: string(m.ID.Val)})
+	case broker.ErrBusy:
+		s.full.Store(true)
+		s.skipped = true
+	} // after an upgrade, the line gets no result
+}
+
+// collect reports the lines that were launched. It blocks while the publisher does not read.
+func (s *stream) collect() {
+	next := 0
+	s.out.Collect(s.wait, s.results.beforeWait, func(counts receipt.Counts) {
+		s.results.line(s.launched[next], counts, s.p.broker.Fleet)
+		next++
+	})
+	s.launched = s.launched[:0]
 }

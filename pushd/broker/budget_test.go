@@ -1,7 +1,6 @@
 package broker_test
 
 import (
-	"context"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -339,10 +338,12 @@ func TestSnapshotHasTheBusiestStream(t *testing.T) {
 		f(streams, 20*time.Millisecond, 60*time.Millisecond, 0.2)
 		f(nil, 0, time.Minute, 0)
 
-		streams[0].Receipt.Expect(1) // an outcome that does not come
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		if streams[0].Await(ctx); b.Snapshot().StreamBusy < 0.45 {
+		b.Fleet = &brokertest.Fleet{Room: 1} // the outcome does not come
+		if err := streams[0].Launch(parse(t, `{"user":"bob","data":1}`)); err != nil {
+			t.Fatal(err)
+		}
+		streams[0].Collect(time.Minute, func() {}, func(receipt.Counts) {})
+		if b.Snapshot().StreamBusy < 0.45 {
 			t.Errorf("share %.2f after a minute of reading and a minute of waiting", b.Snapshot().StreamBusy)
 		}
 	})

@@ -59,7 +59,7 @@ func (p *Broker) announce(groups ...string) bool {
 	}
 }
 
-// Fields of a message between nodes. Lower numbers are those of pushd/cluster/routing/previous.go.
+// Fields of a message between nodes. Lower numbers are retired.
 const (
 	fieldUser = iota + 16
 	fieldGroup

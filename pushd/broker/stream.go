@@ -18,14 +18,14 @@ import (
 // Stream publishes many messages in batches, and collects all outcomes in one receipt. Each batch is a Begin, any
 // number of Add, and an End. A Stream belongs to one goroutine and does not allocate per message.
 type Stream struct {
-	// Receipt has the outcomes of all messages so far.
+	// Receipt has the outcomes of all messages so far, except for those of Launch.
 	Receipt *receipt.Receipt
 	// Upload is described at Options.
 	Upload time.Duration
 
 	in        *intake
 	conn      net.Conn   // guarded by the broker's mutex; nil before Track
-	busy      decay.Rate // ns in batches and in Await; guarded by the broker's mutex
+	busy      decay.Rate // ns in batches and in Collect; guarded by the broker's mutex
 	begun     bool       // the stream holds a slot of publish.concurrency
 	unmetered int        // messages of this batch; counting each would lock the meter for every message
 
@@ -35,6 +35,9 @@ type Stream struct {
 	estimate int64            // the cost with which it was admitted
 	ctx      context.Context  // done when the stream is interrupted
 	cancel   context.CancelFunc
+
+	sequence Sequence           // of the launched messages
+	flights  []*receipt.Receipt // of the launched messages that were not collected
 }
 
 // OpenStream returns a Stream, which must be closed. If the caller does not wait for each outcome, lazy lets other
@@ -90,9 +93,11 @@ func (s *Stream) interrupt() {
 
 // Begin starts a batch, and waits for its application's budget and a slot of publish.concurrency. The caller must
 // not block until End. If the successor process has taken over, Begin returns false and nothing may be added.
-func (s *Stream) Begin() bool {
+func (s *Stream) Begin() bool { return s.begin(s.Receipt) }
+
+func (s *Stream) begin(outcomes *receipt.Receipt) bool {
 	p := s.in.p
-	s.in.begin(p.Clock(), s.Receipt) // before waiting, which is part of the latency
+	s.in.begin(p.Clock(), outcomes) // before waiting, which is part of the latency
 	s.in.upload = s.Upload
 	// The batch is not parsed yet, so the last batch serves as an estimate.
 	if s.budget != nil && s.budget.Wait(s.ctx, s.cost) == nil {
@@ -114,9 +119,13 @@ func (s *Stream) NeedsOwnTurn(m *message.Message) bool {
 
 // BeginWith is Begin for a batch whose first message is known.
 func (s *Stream) BeginWith(m *message.Message) bool {
+	s.estimateFor(m)
+	return s.Begin()
+}
+
+func (s *Stream) estimateFor(m *message.Message) {
 	w := s.in.p.workOf(m)
 	s.budget, s.cost = s.in.p.budgetsOf(m).of(w, false), w.cost
-	return s.Begin()
 }
 
 func (s *Stream) release() {
@@ -159,30 +168,17 @@ func (s *Stream) End() (added uint64) {
 	s.begun, s.unmetered = false, 0
 	if added = in.tally.Lines; added > 0 {
 		in.post(false)
-		s.Receipt.Charge(&s.budget.Used, s.cost)
+		in.receipt.Charge(&s.budget.Used, s.cost)
 	}
 	s.noteBusy(in.at)
 	return added
 }
 
-// Await waits between two batches until all messages have an outcome, or until ctx is done.
-func (s *Stream) Await(ctx context.Context) {
-	defer s.noteBusy(s.in.p.Clock())
-	_ = s.Receipt.Wait(ctx) // the receipt shows what is still pending
-}
-
 // Finish waits for the last outcomes. It waits longer than wait if the store has not confirmed a message yet.
 func (s *Stream) Finish(wait time.Duration) {
-	counts := s.Receipt.Counts()
-	if counts.Pending == 0 {
-		return
+	if s.Receipt.Pending() > 0 {
+		s.await(s.Receipt, wait, 0)
 	}
-	if counts.Writing > 0 {
-		wait = max(wait, s.in.p.storeWait())
-	}
-	ctx, cancel := context.WithTimeout(context.Background(), wait)
-	defer cancel()
-	_ = s.Receipt.Wait(ctx) // the receipt shows what is still pending
 }
 
 func (s *Stream) noteBusy(since int64) {

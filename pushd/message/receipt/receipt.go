@@ -85,6 +85,20 @@ type Counts struct {
 // NotStored returns the number of stored messages that the store has refused, or has not confirmed yet.
 func (c *Counts) NotStored() uint64 { return c.Dropped[push.DropStore] + c.Writing }
 
+// Add adds the counts of another receipt.
+func (c *Counts) Add(other *Counts) {
+	c.Pending += other.Pending
+	c.Writing += other.Writing
+	c.Delivered += other.Delivered
+	c.Absent += other.Absent
+	c.Kept += other.Kept
+	c.Stored += other.Stored
+	c.Seq = max(c.Seq, other.Seq)
+	for reason, n := range other.Dropped {
+		c.Dropped[reason] += n
+	}
+}
+
 // NewTable returns a table for at most so many open receipts.
 func NewTable(open int) *Table { return &Table{max: open, open: map[uint32]*Receipt{}} }
 
