@@ -116,7 +116,7 @@ def start_proxy(options: argparse.Namespace, hosts: list[Host], folder: Path, cl
     else:
         site = (root / "examples/nginx.conf").read_text().replace("listen 443 ssl http2;", f"listen {PROXY} backlog=4096" + " ssl" * options.tls + ";")
         site = site.replace("/etc/nginx/shop.pem", f"{folder}/cert.pem").replace("/etc/nginx/shop.key", f"{folder}/key.pem").replace("127.0.0.1:7400", "nodes")
-        config.write_text(f"daemon off; pid pid; worker_processes {2 + 4 * options.users // descriptors()}; events {{ worker_connections {descriptors() - 100}; }}\n"
+        config.write_text(f"daemon off; user root; pid pid; worker_processes {2 + 4 * options.users // descriptors()}; events {{ worker_connections {descriptors() - 100}; }}\n"
                           "http { access_log off; ssl_protocols TLSv1.3;" + "".join(f"{kind}_temp_path .;" for kind in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
                           + "upstream nodes {" + "".join(f"server {host.address}:7400;" for host in hosts) + "}\n" + site + "}")
         command = [str(root / ".tools/servers/usr/sbin/nginx"), "-p", str(folder), "-e", "error.log", "-c", str(config)]
@@ -124,8 +124,10 @@ def start_proxy(options: argparse.Namespace, hosts: list[Host], folder: Path, cl
     cleanup.callback(group.remove)
     cleanup.callback(kill, group)
     group.share_equally()
-    subprocess.Popen([*inside(group), *command], stdout=sys.stderr)
-    wait(options.proxy, lambda: PROXY in run("ss", "-ltn"))
+    proxy = subprocess.Popen([*inside(group), *command], stdout=sys.stderr)
+    wait(options.proxy, lambda: proxy.poll() is not None or PROXY in run("ss", "-ltn"))
+    if proxy.returncode is not None:
+        raise RuntimeError(f"{options.proxy} did not start")
 
 
 class Pushfleet:
