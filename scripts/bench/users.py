@@ -134,8 +134,9 @@ class Pushfleet:
     def __init__(self, options: argparse.Namespace, programs: Path, folder: Path, cleanup: ExitStack) -> None:
         self.programs, self.hosts = programs, [Host(n, folder, cleanup) for n in (1, 2, 3)]
         self.measured = [host.group for host in self.hosts]
+        self.nginx = folder if options.proxy == "nginx" else None
         self.environment = dict(os.environ, HOME=str(folder), XDG_CONFIG_HOME=str(folder))
-        self.bench: list[object] = [root / "bin/pushctl", "bench", "users", "--test-fleet"]
+        self.bench: list[object] = [options.crowd, "bench", "users", "--test-fleet"]
         # After a failure, two nodes hold all users.
         self.flags = ["--unshare-files", "--loops", 1 + options.users // 2 // (descriptors() - 2000)] if options.users // 2 > descriptors() - 2000 else []
         tokens: list[str] = []
@@ -170,8 +171,18 @@ class Pushfleet:
         self.pushctl("upgrade", self.hosts[1].name)
 
     def drain(self) -> None:
+        self.exclude(self.hosts[1])
         self.pushctl("drain", self.hosts[1].name)
         self.pushctl("undrain", self.hosts[1].name)
+        self.exclude(None)
+
+    def exclude(self, host: Host | None) -> None:
+        """nginx has no health checks, so it has to be told which node drains."""
+        if self.nginx:
+            config = self.nginx / "proxy.conf"
+            text = config.read_text().replace(":7400 down;", ":7400;")
+            config.write_text(text.replace(f"{host.address}:7400;", f"{host.address}:7400 down;") if host else text)
+            os.kill(int((self.nginx / "pid").read_text()), signal.SIGHUP)
 
 
 class Centrifugo:
@@ -279,6 +290,8 @@ def measure(options: argparse.Namespace, server: str, report: Path, flags: list[
             status = subprocess.run(list(map(str, command)), env=servers.environment, stdout=sys.stderr, check=False).returncode
         for host in servers.hosts:
             (report.parent / f"{report.name}-{host.name}.log").write_bytes((host.folder / "log").read_bytes())
+    if not report.with_suffix(".json").exists():
+        raise RuntimeError("pushctl bench users has written no report")
     result = json.loads(report.with_suffix(".json").read_text())
     logins = [sample.get("logins", 0) for sample in result["samples"] if sample["phase"] == "arrive"]
     return {"failed": status, "settled_rate": statistics.mean(logins[len(logins) // 2:])} | {figure["name"]: figure["value"] for figure in result["figures"]} | steps.figures
@@ -332,6 +345,7 @@ def main() -> None:
     p.add_argument("--tls", action="store_true", help="let the nodes or the proxy terminate TLS")
     p.add_argument("--no-stored", action="store_true", help="send no stored messages, which Centrifugo lacks")
     p.add_argument("--overload", action="store_true", help=f"measure only logins, with {OVERLOAD_CORES} cores for each node")
+    p.add_argument("--crowd", type=Path, default=root / "bin/pushctl", metavar="PUSHCTL", help="the program that runs the users; it must accept every server's release")
     p.add_argument("--rounds", type=int, default=1)
     p.add_argument("--out", type=Path, default=root / "dist/users")
     options = p.parse_args()
