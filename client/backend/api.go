@@ -131,6 +131,22 @@ func afterSeq(seq uint64) url.Values {
 	return url.Values{"after": {strconv.FormatUint(seq, 10)}}
 }
 
+// Delete makes messages unreadable on all nodes, without a gap for clients.
+func (a *API) Delete(ctx context.Context, d Deletion) (Coverage, error) {
+	return call[Coverage](ctx, a, request{method: http.MethodPost, path: []string{"delete"}, body: d})
+}
+
+// Erase makes all data of up to 1,000 users unreadable, including the group messages whose From is one of them, and
+// refuses their earlier tokens.
+func (a *API) Erase(ctx context.Context, users ...string) (Erased, error) {
+	return call[Erased](ctx, a, request{method: http.MethodPost, path: []string{"erase"}, body: map[string]any{"users": users}})
+}
+
+// Wiped reports how far deleted data is gone from the disks.
+func (a *API) Wiped(ctx context.Context) (Wiped, error) {
+	return call[Wiped](ctx, a, request{path: []string{"wipe"}})
+}
+
 // StartJob sends a message to rate users a second: to its Users, to its Group, or else to everybody who
 // is connected. The message's ID is also the job's.
 func (a *API) StartJob(ctx context.Context, m publish.Message, rate float64) (Job, error) {

@@ -19,6 +19,29 @@ type Followed struct {
 	Groups []string `json:"groups"`
 }
 
+// Deletion selects messages. Set one of User, Group and Prefix, and one of ID, Seq and All.
+type Deletion struct {
+	User   string `json:"user,omitempty"`
+	Group  string `json:"group,omitempty"`
+	Prefix string `json:"prefix,omitempty"` // of users and groups; needs All
+	ID     string `json:"id,omitempty"`
+	Seq    uint64 `json:"seq,omitempty"`
+	All    bool   `json:"all,omitempty"`
+}
+
+// Erased counts what an erasure has deleted.
+type Erased struct {
+	Coverage
+	Messages int `json:"messages"` // stored messages to the users
+	Follows  int `json:"follows"`
+}
+
+// Wiped says how far deleted data is gone from the disks.
+type Wiped struct {
+	Complete bool      `json:"complete"` // for all deletions and erasures so far
+	Upto     time.Time `json:"upto"`     // for those up to this time
+}
+
 // User is the state of a user.
 type User struct {
 	Coverage

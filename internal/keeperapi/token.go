@@ -55,9 +55,10 @@ const (
 	CallUsers     = "users"     // GET /v1/users/…
 	CallKick      = "kick"      // DELETE /v1/users/…/sessions, …/logins/… and …/tokens
 	CallGroups    = "groups"    // /v1/groups/…
+	CallDelete    = "delete"    // POST /v1/delete and /v1/erase, and GET /v1/wipe
 )
 
-var calls = []string{CallSend, CallBroadcast, CallPublish, CallUsers, CallKick, CallGroups}
+var calls = []string{CallSend, CallBroadcast, CallPublish, CallUsers, CallKick, CallGroups, CallDelete}
 
 // Calls are all kinds of call.
 func Calls() []string { return slices.Clone(calls) }

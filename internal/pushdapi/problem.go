@@ -34,7 +34,7 @@ const (
 	ProblemStoreUnused      = "store_unused"      // the node has a store on disk, but the fleet runs without a store
 	ProblemStoreReplaced    = "store_replaced"    // a new generation of the store has begun, and may lack messages
 	ProblemStoreDamaged     = "store_damaged"     // the node's copy of the store fails its checksums
-	ProblemEraseFailed      = "erase_failed"      // the data of an erased user is still on the node's disk
+	ProblemEraseFailed      = "erase_failed"      // deleted data is still on the node's disk
 	ProblemNATSPayload      = "nats_payload"      // the external NATS cannot store the largest allowed message
 	ProblemSyncUnsafe       = "store_sync_unsafe" // three replicas confirm messages before they are on disk
 	ProblemStoreMemoryLow   = "store_memory_low"  // the store's indexes take too much of the memory limit

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"os"
 	"path/filepath"
+	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -25,9 +27,11 @@ const (
 	Replaced  Reason = "replaced"  // the whole state of a host that has started anew
 )
 
+const timeInName = "-20060102T150405Z"
+
 // Name returns the name for data that was set aside at a time.
 func (r Reason) Name(at time.Time) string {
-	return string(r) + at.UTC().Format("-20060102T150405Z")
+	return string(r) + at.UTC().Format(timeInName)
 }
 
 // Holds reports whether an entry of a state directory holds data that was set aside. Releases up to 0.6.0 had no Dir.
@@ -52,6 +56,38 @@ func Move(stateDir, folder string, now time.Time) (string, error) {
 		return "", err
 	}
 	return to, errors.Join(durable.SyncDir(filepath.Dir(to)), durable.SyncDir(stateDir), durable.SyncDir(filepath.Dir(folder)))
+}
+
+// migratedFile marks a copy whose messages are all in the store that is in use.
+const migratedFile = "migrated"
+
+// MarkMigrated records that all messages in a folder have been copied to the store that is in use.
+func MarkMigrated(folder string) error {
+	return durable.WriteFile(filepath.Join(folder, migratedFile), nil, 0o600)
+}
+
+// Obsolete reports whether a copy was set aside and has no message that anybody could still want: it was migrated,
+// or has been unchanged for longer than messages are kept.
+func Obsolete(path string, ageMax time.Duration, now time.Time) bool {
+	info, err := os.Lstat(path)
+	if name := filepath.Base(path); err != nil || !Holds(name) && !strings.Contains(name, ".") {
+		return false
+	}
+	if _, err := os.Stat(filepath.Join(path, migratedFile)); err == nil {
+		return true
+	}
+	return now.Sub(time.Unix(0, max(info.ModTime().UnixNano(), movedAt(filepath.Base(path))))) > ageMax
+}
+
+// movedAt returns the time in the name of a copy, in ns since 1970. An unknown name counts as new.
+func movedAt(name string) int64 {
+	if at, err := time.Parse(timeInName, name[max(0, len(name)-len(timeInName)):]); err == nil {
+		return at.UnixNano()
+	}
+	if at, err := strconv.ParseInt(name[strings.LastIndexByte(name, '.')+1:], 10, 64); err == nil {
+		return at
+	}
+	return math.MaxInt64
 }
 
 // List returns the paths of the copies that were set aside in a state directory. It does not look inside them, because

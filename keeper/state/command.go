@@ -182,6 +182,9 @@ func (c *Command) Needs() int {
 	case keeperapi.TokenUses:
 		return 3
 	case keeperapi.TokenSet:
+		if slices.Contains(b.Only, keeperapi.CallDelete) {
+			return 9
+		}
 		if b.Role == keeperapi.RolePublish {
 			return 3
 		}

@@ -13,28 +13,28 @@ import (
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
 
-// Erase removes a user from the fleet.
+// Erase removes users from the fleet.
 func Erase(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "erase", Category: "change", Usage: "erase a user's data from all nodes and their disks", UsageText: "pushctl erase USER",
-		Description: `This command closes the user's connections. It deletes the user's stored messages, acknowledgements and durable group subscriptions. It also removes the user from broadcast jobs, replay buffers and the message history. Each replica of the store overwrites the deleted data on disk. This cannot be undone. Existing backups and recordings are not changed, so they may still contain the user's data. The exit code is 3 if a node has not finished erasing. It is safe to run the command again. This command requires the admin role.
+		Name: "erase", Category: "change", Usage: "erase the data of users from all nodes", UsageText: "pushctl erase USER...",
+		Description: `This command closes the connections of up to 1,000 users, and refuses their earlier tokens. It deletes their messages, the group messages whose "from" is one of them, their acknowledgements and their follows. It also removes them from jobs, replay buffers and the message history. The data is unreadable when the command succeeds, and "pushctl wipe" shows when its bytes are gone from the disks. This cannot be undone. Existing backups and recordings are not changed. The exit code is 3 if a node has not confirmed the erasure. It is safe to run the command again.
 
-  pushctl erase u-88121
-  pushctl erase u-88121 -o json | jq .complete`,
-		Action: e.On(1, 1, func(o *app.Options, c *cli.Context) error {
+  pushctl erase u-88121 u-90210
+  pushctl erase u-88121 && pushctl wipe --now`,
+		Action: e.On(1, pushdapi.EraseMax, func(o *app.Options, c *cli.Context) error {
 			node, err := oneNode(c.Context, o)
 			if err != nil {
 				return err
 			}
 			var r pushdapi.Erased
-			showWaiting(o, "waiting for the nodes", func() { r, err = node.Erase(c.Context, c.Args().First()) })
+			showWaiting(o, "waiting for the nodes", func() { r, err = node.Erase(c.Context, c.Args().Slice()...) })
 			if err != nil {
 				return err
 			}
 			if err := o.Print(app.One(r, func() []string { return erasedLines(&r) })); err != nil || r.Complete {
 				return err
 			}
-			return app.Partial(errors.New("the user's data has not been erased on all nodes yet"))
+			return app.Partial(errors.New("the data has not been erased on all nodes yet"))
 		}),
 	}
 }
@@ -54,19 +54,16 @@ func showWaiting(o *app.Options, doing string, work func()) {
 }
 
 func erasedLines(r *pushdapi.Erased) []string {
-	done := 0
-	var others []string
-	for _, n := range r.Nodes {
-		if n.State == pushdapi.NodeErased {
-			done++
-		} else {
-			others = append(others, table.Safe(n.Node+": "+n.State+". "+n.Detail))
+	others := unfinishedLines(r.Nodes)
+	return append([]string{fmt.Sprintf("deleted %s and %s; erased on %d of %s", units.Plural(r.Messages, "stored message"),
+		units.Plural(r.Follows, "follow"), len(r.Nodes)-len(others), units.Plural(len(r.Nodes), "node"))}, others...)
+}
+
+func unfinishedLines(nodes []pushdapi.ErasedNode) (lines []string) {
+	for _, n := range nodes {
+		if n.State != pushdapi.NodeErased {
+			lines = append(lines, table.Safe(n.Node+": "+n.State+". "+n.Detail))
 		}
-	}
-	lines := append([]string{fmt.Sprintf("deleted %s and %s; erased on %d of %s", units.Plural(r.Messages, "stored message"),
-		units.Plural(r.Follows, "follow"), done, units.Plural(len(r.Nodes), "node"))}, others...)
-	if r.ExternalStore {
-		lines = append(lines, "The external NATS has deleted the records, but their bytes may stay on its disks.")
 	}
 	return lines
 }

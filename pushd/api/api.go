@@ -24,6 +24,7 @@ type Server struct {
 	// do not authenticate.
 	SetMember func(ctx context.Context, user, group string, in bool) error
 	Revoked   Tally
+	Eraser    Eraser
 	// OnRefusal is told for which application and which users a refused message was meant. It may be nil.
 	OnRefusal func(token, app string, users []string)
 

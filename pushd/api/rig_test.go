@@ -1,11 +1,14 @@
 package api
 
 import (
+	"context"
 	"net/http"
 	"net/http/httptest"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/broker/brokertest"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 )
 
 type rig struct {
@@ -19,6 +22,7 @@ func newRig(t testing.TB, set ...string) *rig {
 	t.Helper()
 	r := &rig{Rig: brokertest.New(t, set...)}
 	r.api = New(r.Broker)
+	r.api.Eraser = localEraser{r.Router.Revocations}
 	served := http.NewServeMux()
 	r.api.Handle(served)
 	r.mux = describe(t).held(t, r.api.routes(), served)
@@ -30,4 +34,21 @@ func (r *rig) server(t testing.TB) *httptest.Server {
 	s := httptest.NewServer(r.mux)
 	t.Cleanup(s.Close)
 	return s
+}
+
+// localEraser is the Eraser of a node without a store.
+type localEraser struct{ *revocation.Record }
+
+var theNode = []pushdapi.ErasedNode{{Node: "a", State: pushdapi.NodeErased}}
+
+func (e localEraser) Delete(_ context.Context, entry revocation.Entry) ([]string, error) {
+	return nil, e.Give(&entry, 0)
+}
+
+func (localEraser) Erase(context.Context, []string) (pushdapi.Erased, error) {
+	return pushdapi.Erased{Complete: true, Nodes: theNode}, nil
+}
+
+func (localEraser) Wiped(context.Context) (pushdapi.Wiped, error) {
+	return pushdapi.Wiped{Complete: true, Nodes: theNode}, nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/setaside"
 )
 
 // Brings tells whether the node has streams from when it kept them alone, which are to
@@ -37,6 +38,7 @@ func (r *Replica) bring(ctx context.Context, brought func()) {
 	for told := false; ; told = true {
 		err := r.bringOnce(ctx, dir)
 		if err == nil {
+			_ = setaside.MarkMigrated(dir) // without the mark, the copy stays until its messages have expired
 			kept, err = r.store.setAside(dirAlone)
 		}
 		if kept != "" || err == nil { // after the move, there is nothing left to copy
@@ -49,7 +51,7 @@ func (r *Replica) bring(ctx context.Context, brought func()) {
 			return
 		}
 	}
-	r.log.Info("this node's stored messages were migrated to three replicas; the old directory can be deleted", "folder", kept, "took", time.Since(began).Round(time.Millisecond))
+	r.log.Info("this node's stored messages were migrated to three replicas; the old directory is deleted once they are in sync", "folder", kept, "took", time.Since(began).Round(time.Millisecond))
 	r.transport.bringing.Store(false)
 	if brought != nil {
 		brought()

@@ -19,11 +19,14 @@ import (
 const (
 	globalAccount = server.DEFAULT_GLOBAL_ACCOUNT
 	wipedFile     = "wiped" // Wipe.Entry of the last wipe
+	// sweptFile has Wipe.Entry and Wipe.Upto. Release 0.8.0 advances wipedFile past the entries of sweeps, which it ignores.
+	sweptFile = "swept"
 )
 
 // Wipe describes deleted records that are to be overwritten.
 type Wipe struct {
 	Entry uint64 // its number, for Wiped
+	Upto  int64  // the time of the latest deletion that it completes, for Swept; may be 0
 	// After has, for each stream, a position that was written after the records were deleted.
 	After map[string]uint64
 	// Covers reports whether a record is one of them. It must never cover a record that is not deleted.
@@ -54,6 +57,13 @@ func (r *Replica) Wiped() (entry uint64, ok bool) {
 	text, _ := os.ReadFile(path)
 	entry, _ = strconv.ParseUint(string(text), 10, 64)
 	return entry, path != ""
+}
+
+// Swept returns the Entry and the Upto that the replica has reached.
+func (r *Replica) Swept() (entry uint64, upto int64) {
+	text, _ := os.ReadFile(r.Path(sweptFile))
+	_, _ = fmt.Sscan(string(text), &entry, &upto) // without the file, the replica starts at the first entry
+	return entry, upto
 }
 
 // OldCopies returns the directories below dir, a Store.Dir, that hold streams which are not in use. r may be nil.
@@ -89,7 +99,11 @@ func (r *Replica) Wipe(ctx context.Context, w Wipe) error {
 			return err
 		}
 	}
-	return durable.WriteFile(filepath.Join(dir, wipedFile), strconv.AppendUint(nil, w.Entry, 10), 0o600)
+	if err := durable.WriteFile(filepath.Join(dir, wipedFile), strconv.AppendUint(nil, w.Entry, 10), 0o600); err != nil {
+		return err
+	}
+	_, upto := r.Swept()
+	return durable.WriteFile(filepath.Join(dir, sweptFile), fmt.Appendln(nil, w.Entry, max(upto, w.Upto)), 0o600)
 }
 
 // pollEvery is how often a wait for the replica checks it.

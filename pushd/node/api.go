@@ -46,7 +46,7 @@ func (n *Node) startPorts() error {
 		Figures: n.figures, Counters: &n.counters, Traffic: n.shared.Meters.Traffic, GroupSizes: n.shared.Router.GroupSizes, Closed: n.shared.Meters.Closed, Keeper: n.keepers.Metrics(),
 		Recorder: n.recorder, Timeline: n.journal.Timeline, GrantCheck: n.grants.Add, Acknowledge: n.assessor.Acknowledge,
 		Tap: mirror{n.shared.Meters.Tap}, TeeSecretFile: credentials.TeeSecretFile(&n.cfg),
-		Upgrade: n.Upgrade, Drainer: n.drainer, Restart: n.restart, Store: n.storeMaintenance(), Erase: n.eraser.Erase,
+		Upgrade: n.Upgrade, Drainer: n.drainer, Restart: n.restart, Store: n.storeMaintenance(), Wipe: n.eraser.Wipe,
 		Knobs: n.knobs.registry, VetKnob: n.preflight.LocalKnob, Revocations: n.revocations,
 		Settings: func() []pushdapi.Setting {
 			return n.cfg.Explain(cmp.Or(n.converge.Adopted(), &n.cfg), n.knobs.started, n.knobs.registry.List())

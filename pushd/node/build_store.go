@@ -30,12 +30,13 @@ func (n *Node) buildStore() {
 		Knobs: n.knobs.inbox, Registry: n.knobs.registry, MessageBytes: n.knobs.publish.MessageBytes,
 		Uptime: func() time.Duration { return n.figures.Mono(time.Now()) },
 		Hooks: manager.Hooks{
-			Events: store.Events{Settled: n.publish.Stored, Arrived: n.publish.Arrived, Followed: n.loops.Follow},
-			Wrote:  n.stored.Wrote, Parked: n.stored.Parked, Acked: n.stored.Acked, WantsAcks: n.events.WantsAcks, Evicted: n.stored.Evicted, Joined: n.publish.Joined,
+			Events:    store.Events{Settled: n.publish.Stored, Arrived: n.publish.Arrived, Followed: n.loops.Follow},
+			Deletions: n.revocations,
+			Wrote:     n.stored.Wrote, Parked: n.stored.Parked, Acked: n.stored.Acked, WantsAcks: n.events.WantsAcks, Evicted: n.stored.Evicted, Joined: n.publish.Joined,
 			Found:     func() { n.loops.Each((*session.Table).MailCame) },
 			Rewound:   func(to uint64) { n.loops.Each(func(t *session.Table) { t.RewindMail(to) }) },
 			Restored:  func() { n.loops.Each((*session.Table).RefetchMail) },
-			Unacked:   func(m *store.Message) (func() bool, error) { return n.events.Unacked(string(m.To), m.Seq, m.Data) },
+			Unacked:   n.reportUnacked,
 			Webhooks:  n.events.Any,
 			WhileOpen: func(ctx context.Context) { n.api.Jobs.Run(ctx) },
 		}})
@@ -55,11 +56,21 @@ func (n *Node) buildStore() {
 	}
 }
 
+// reportUnacked is a reminder.Notify.
+func (n *Node) reportUnacked(m *store.Message) (done func() bool, err error) {
+	if n.revocations.Hides(m) {
+		return func() bool { return true }, nil
+	}
+	return n.events.Unacked(string(m.To), m.Seq, m.Data)
+}
+
 func (n *Node) buildEraser() {
 	n.eraser = erase.New(erase.Config{Node: n.cfg.NodeName, StateDir: n.cfg.StateDir, Dir: filepath.Join(n.cfg.StateDir, "inbox"), External: n.cfg.Fleet.NATS != "", Log: n.log,
+		Record: n.revocations, AgeMax: n.knobs.inbox.Age.Get,
 		Replica: n.member.Replica, OwnsReplica: n.member.OwnsReplica, Shard: n.cfg.Fleet.Shard, Shards: n.inbox.Names, Inbox: n.inbox.Await,
 		Peers: n.peers.Names, Ask: n.peers.Asker.AskOne, Forget: n.conns.Forget})
-	n.member.Go(n.eraser.Run)
+	n.api.Eraser = n.eraser
+	n.member.Go(n.eraser.RunReplica)
 }
 
 // storeMaintenance is nil on a node that can have no store.

@@ -89,6 +89,10 @@ func TestErase(t *testing.T) {
 	if got, err := n.API.Erase(t.Context(), user); err != nil || !got.Complete || got.Messages != 2 || got.Follows != 1 {
 		t.Fatalf("%+v, %v", got, err)
 	}
+	if got, err := backEnd(n).UserMessages(t.Context(), user, 1); err != nil || len(got.Messages) > 0 {
+		t.Errorf("the user still has %+v, %v", got, err)
+	}
+	wipe(t, n)
 	if files := filesWith(t, dir, user); len(files) > 0 {
 		t.Errorf("the string is in %q", files)
 	}
@@ -134,6 +138,7 @@ func TestEraseCoversTheReadCopy(t *testing.T) {
 	if got, err := n.API.Erase(t.Context(), "PLANTED"); err != nil || !got.Complete {
 		t.Fatalf("%+v, %v", got, err)
 	}
+	wipe(t, n)
 	if files := filesWith(t, n.StateDir(), "PLANTED"); len(files) > 0 || !copied(`"before"`) {
 		t.Errorf("the string is in %q, or the copy has lost another user's message", files)
 	}

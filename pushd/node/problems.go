@@ -22,7 +22,7 @@ func (n *Node) problems() (all []pushdapi.Problem) {
 		n.cfg.MissingItemProblem(n.items),
 		credentials.NameProblem(n.shared.TLS, n.items.Domains.Get()),
 		n.converge.Problem(),
-		n.eraser.Problem(time.Now()),
+		n.eraser.Problem(),
 		n.items.FileProblem(n.ticketFile.Failing(time.Now())),
 		n.revocationProblem(),
 		n.pusher.problem(),

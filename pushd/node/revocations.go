@@ -19,9 +19,14 @@ const catchUpMax = time.Minute
 
 func (n *Node) openRevocations() (err error) {
 	n.revocations, err = revocation.Open(revocation.Config{Knobs: n.knobs.router.Revocations, Apps: n.knobs.queue.Apps, Log: n.log,
-		Path: filepath.Join(n.cfg.StateDir, revocation.FileName), DataAge: n.knobs.inbox.Age.Get})
+		Path: filepath.Join(n.cfg.StateDir, revocation.FileName), DataAge: n.dataAge})
 	n.revocations.Copied = n.applyCopied
 	return err
+}
+
+// dataAge is revocation.Config.DataAge. A restore begins the retention of a message anew.
+func (n *Node) dataAge() time.Duration {
+	return max(2*n.knobs.inbox.Age.Get(), n.knobs.router.RetainTTL.Get(), 24*time.Hour)
 }
 
 // applyCopied applies another node's entry to the connections that were opened before it came.
@@ -30,6 +35,7 @@ func (n *Node) applyCopied(e revocation.Entry) {
 	case !n.hasLoops.Load(): // the previous process has applied its own entries
 	case e.Kind() == revocation.KindErasure:
 		n.loops.Each(func(t *session.Table) { t.Recheck(false) })
+	case e.Kind() > revocation.KindErasure: // reads consult the record
 	case len(n.shared.Router.Connections(e.User)) == 0:
 	case e.Adds():
 		go n.publish.AddMember(e) // it waits briefly for the loops

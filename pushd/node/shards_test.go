@@ -182,6 +182,7 @@ func TestBackupRestoreAndEraseCoverAllShards(t *testing.T) {
 	if got, err := old.gateway.API.Erase(t.Context(), "eu:PLANTED"); err != nil || !got.Complete || got.Messages != 2 {
 		t.Fatalf("%+v, %v", got, err)
 	}
+	wipe(t, old.gateway)
 	if files := append(filesWith(t, old.main.StateDir(), "PLANTED"), filesWith(t, old.eu.StateDir(), "PLANTED")...); len(files) > 0 {
 		t.Errorf("the string is in %q", files)
 	}

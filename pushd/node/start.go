@@ -36,7 +36,7 @@ func (n *Node) Start(ctx context.Context) error {
 		_ = first.Do(ctx, first.Table.Meter().Upgraded) // a stopped loop need not count
 		n.runBackground(n.admin.UpdateCounters)
 	}
-	n.runBackground(n.housekeep, n.figures.Watch, n.publish.TellPresence, n.publish.PublishForClients, n.pusher.counts.Run, n.items.Watch, n.revocations.Run)
+	n.runBackground(n.housekeep, n.figures.Watch, n.publish.TellPresence, n.publish.PublishForClients, n.pusher.counts.Run, n.items.Watch, n.revocations.Run, n.eraser.RunSweeps)
 	if n.tokens != nil {
 		n.runBackground(n.tokens.Watch)
 	}

@@ -46,7 +46,10 @@ func TestFailedWipeIsAProblem(t *testing.T) {
 	failed := func(s *pushdapi.Stats) bool {
 		return slices.ContainsFunc(s.Problems, func(p pushdapi.Problem) bool { return p.Code == pushdapi.ProblemEraseFailed })
 	}
-	go n.API.Erase(t.Context(), "ann") // ends with the erasure, or with the test
+	if _, err := n.API.Erase(t.Context(), "ann"); err != nil {
+		t.Fatal(err)
+	}
+	go n.API.Wipe(t.Context()) // ends with the wipe, or with the test
 	n.Eventually("the node reports the failure", failed)
 	if err := os.Remove(obstacle); err != nil {
 		t.Fatal(err)

@@ -180,6 +180,7 @@ type Batch struct {
 	From     uint64    // the position after which Messages begin
 	Messages []Message // oldest first; the receiver may keep them
 	Upto     uint64    // without More: no message up to this position is left to be read
+	Passed   uint64    // if deleted messages were left out: no message up to this position is left to be read
 	Waiting  int64     // the number of messages after From
 	Parked   int64     // the messages that were parked since the last acknowledgement or, with a position, by this read
 	Expired  int64     // the messages that a Look has left out because their ttl has ended

@@ -281,8 +281,9 @@ class Chat:
         return samples
 
     def erasure(self) -> list[Sample]:
-        """Keeps the chat running until an active user is erased."""
-        command = self.pool.submit(self.control, "erase", "user-10")
+        """Keeps the chat running until an erased user is wiped from the disks."""
+        self.control("erase", "user-10")
+        command = self.pool.submit(self.control, "wipe", "--now")
         samples = [self.sample(1, self.either, True)]
         while not command.done():
             samples.append(self.sample(1, self.either, True))

@@ -152,6 +152,12 @@ export interface User extends Coverage {
 /** Something that a back end has taken from a user. It applies to the tokens that were issued before `at`, and until `until` also to later ones. */
 export interface Revocation { kind: "ban" | "login" | "tokens" | "group" | "erasure"; group?: string; at: string; until?: string }
 
+/** One message of a user or group, or all messages of a user, a group or the names with a prefix. */
+export type Deletion = ({ user: string } | { group: string }) & ({ id: string } | { seq: number } | { all: true }) | { prefix: string; all: true };
+export interface Erased extends Coverage { messages: number; follows: number }
+/** The disks are wiped for the deletions up to the time `upto`, or for all so far if it is `complete`. */
+export interface Wiped { complete: boolean; upto?: string }
+
 export interface Members extends Coverage { count: number; members: { user: string; connections: number }[]; more?: boolean }
 export interface Moved extends Coverage { connections: number; refused?: string }
 export interface Followed extends Coverage { groups: string[] }
@@ -214,6 +220,12 @@ export interface RevokingServerApi extends FullServerApi {
   readonly restoreTokens: (user: string) => Promise<Kicked>;
   /** Undoes `removeMember` for the user's earlier tokens. Unlike `addMember`, it adds no connection to the group. */
   readonly liftRemoval: (group: string, user: string) => Promise<Moved>;
+  /** Makes messages unreadable on all nodes, without a gap for clients. */
+  readonly delete: (messages: Deletion) => Promise<Coverage>;
+  /** Makes all data of up to 1,000 users unreadable, including the group messages whose `from` is one of them, and refuses their earlier tokens. */
+  readonly erase: (...users: string[]) => Promise<Erased>;
+  /** Reports how far deleted data is gone from the disks. */
+  readonly wiped: () => Promise<Wiped>;
 }
 
 const timeoutMs = 30_000; // of one request
@@ -275,6 +287,9 @@ export function serverApi(nodes: string | string[], options: Options = {}): Revo
     revokeTokens: user => call("DELETE", ["users", user, "tokens"]),
     restoreTokens: user => call("PUT", ["users", user, "tokens"]),
     liftRemoval: (group, user) => call("DELETE", ["groups", group, "removals", user]),
+    delete: messages => call("POST", ["delete"], {}, messages),
+    erase: (...users) => call("POST", ["erase"], {}, { users }),
+    wiped: () => call("GET", ["wipe"]),
     members: (group, after) => call("GET", ["groups", group, "members"], { after }),
     addMember: (group, user) => call("PUT", ["groups", group, "members", user]),
     removeMember: (group, user) => call("DELETE", ["groups", group, "members", user]),

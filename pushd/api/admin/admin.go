@@ -89,8 +89,8 @@ type Config struct {
 	Store Store
 	// Revocations is the node's record; nil stands for an empty one.
 	Revocations *revocation.Record
-	// Erase removes a user from the fleet. An error is the store's.
-	Erase func(ctx context.Context, user string) (pushdapi.Erased, error)
+	// Wipe removes deleted data from the disks of the fleet. An error is the store's.
+	Wipe func(context.Context) (pushdapi.Wiped, error)
 	// GrantCheck lets the clients of a check connect; it may be nil.
 	GrantCheck func(secret string) error
 	// Acknowledge ends incidents in the fleet; it may be nil.
@@ -112,7 +112,7 @@ type API struct {
 	work      limiter // queries
 	reserve   limiter // GET /v1/stats while work is full
 	changes   limiter
-	erasures  limiter
+	wipes     limiter
 	downloads limiter // recordings and profiles, which last as long as the client takes to read them
 	traces    limiter
 	watches   limiter
@@ -152,7 +152,7 @@ func New(c Config) *API {
 	}
 	a := &API{c: c, requests: metrics.NewSet(),
 		traces: limiter{max: c.Limits.Traces}, watches: limiter{max: c.Limits.Watches}}
-	for _, l := range []*limiter{&a.work, &a.reserve, &a.changes, &a.erasures, &a.downloads} {
+	for _, l := range []*limiter{&a.work, &a.reserve, &a.changes, &a.wipes, &a.downloads} {
 		l.max = c.Limits.Concurrency
 	}
 	for _, result := range results {

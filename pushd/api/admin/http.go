@@ -80,7 +80,7 @@ func (a *API) routes() []route {
 		{"GET", "/v1/revocations", admin, a.handle(a.exportRevocations)},
 		{"POST", "/v1/revocations", admin, a.handle(a.importRevocations)},
 		{"POST", "/v1/probe", admin, a.handle(a.probe)},
-		{"POST", "/v1/erase", admin, a.handle(a.erase)},
+		{"POST", "/v1/store/wipe", admin, a.handle(a.wipe)},
 	}
 }
 

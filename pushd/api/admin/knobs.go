@@ -21,7 +21,7 @@ type Knobs struct {
 func NewKnobs(r *knob.Registry) Knobs {
 	return Knobs{
 		Concurrency: r.Int(knob.Spec{Name: "admin.concurrency", Unit: "requests", Risk: knob.Low,
-			Help: `Maximum number of concurrent admin requests of each kind: queries, changes, erasures, and downloads of recordings and profiles. The limit keeps these requests from taking CPU time away from the event loops. Further requests are refused with the error "busy". One extra /metrics scrape is always allowed, and /v1/stats has the same number of slots in reserve.`},
+			Help: `Maximum number of concurrent admin requests of each kind: queries, changes, wipes, and downloads of recordings and profiles. The limit keeps these requests from taking CPU time away from the event loops. Further requests are refused with the error "busy". One extra /metrics scrape is always allowed, and /v1/stats has the same number of slots in reserve.`},
 			4, 1, 256),
 		Traces: r.Int(knob.Spec{Name: "admin.traces_max", Unit: "traces", Risk: knob.Low,
 			Help: `Maximum number of concurrent traces. Further traces are refused with the error "busy".`}, 16, 1, 1024),

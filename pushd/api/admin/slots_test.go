@@ -48,9 +48,9 @@ func TestDiagnosticsGetPastSlowRequests(t *testing.T) {
 			<-release
 		}
 		b.c.Recorder = &stalledRecorder{wait: wait}
-		b.c.Erase = func(context.Context, string) (pushdapi.Erased, error) {
+		b.c.Wipe = func(context.Context) (pushdapi.Wiped, error) {
 			wait()
-			return pushdapi.Erased{}, nil
+			return pushdapi.Wiped{}, nil
 		}
 		b.c.Restart = func(context.Context, string, bool) error {
 			wait()
@@ -72,7 +72,7 @@ func TestDiagnosticsGetPastSlowRequests(t *testing.T) {
 			}
 		}
 	}
-	f("POST", "/v1/erase", `{"user":"ann"}`, "/v1/top", "/debug/pprof/heap")
+	f("POST", "/v1/store/wipe", `{}`, "/v1/top", "/debug/pprof/heap")
 	f("POST", "/v1/restart", `{}`, "/v1/top", "/debug/pprof/heap")
 	f("GET", "/v1/rec?from=0&to=1", "", "/v1/top")
 	f("GET", "/debug/pprof/heap", "", "/v1/top")

@@ -68,6 +68,10 @@ func TestErase(t *testing.T) {
 	if t.Logf("%s", out); !strings.Contains(string(out), "deleted 100 stored messages and 1 follow; erased on 3 of 4 nodes") || !strings.Contains(string(out), "n3: unreachable") {
 		t.Fatal("want three erased nodes, and n3 unreachable")
 	}
+	out, _ = (&fleet{t: t, nodes: f.nodes[3:]}).command("wipe", "--now").CombinedOutput()
+	if t.Logf("%s", out); !strings.Contains(string(out), "n3: unreachable") || strings.Contains(string(out), "pending") {
+		t.Fatal("want only n3 not to be wiped")
+	}
 	for _, n := range []*node{stores[0], stores[1], gateway} {
 		if files := n.filesWith(planted); len(files) > 0 {
 			t.Errorf("the string is in %q", files)
@@ -75,8 +79,9 @@ func TestErase(t *testing.T) {
 	}
 	stores[2].run()
 	testlan.Eventually(t, "the replica that was down erases the user", func() bool {
-		return stores[2].proc.Logged("overwrote the data of erased users")
+		return stores[2].proc.Logged("overwrote deleted data")
 	})
+	f.pushctl("all deleted data is wiped", "wipe")
 	if files := stores[2].filesWith(planted); len(files) > 0 {
 		t.Errorf("the string is in %q", files)
 	}

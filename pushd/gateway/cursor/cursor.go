@@ -153,6 +153,7 @@ func (c *Cursor) Skip(got *store.Batch) {
 // Finish ends a batch that was delivered in full, starting at the position from. It returns None,
 // Fetch or Backoff.
 func (c *Cursor) Finish(got *store.Batch, from uint64) Action {
+	c.At = max(c.At, got.Passed)
 	if c.Unread = got.More; !got.More {
 		c.At = max(c.At, got.Upto)
 	}

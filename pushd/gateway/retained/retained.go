@@ -33,6 +33,10 @@ func (v *Value) live(now time.Time) bool { return v.Tail != nil && !v.expired(no
 
 // Store is the values of a node. It is safe for concurrent use.
 type Store struct {
+	// Deleted reports whether a back end has deleted a message that was published at a time, in ms since 1970. It may be
+	// nil, and must be set before the store is shared.
+	Deleted func(tail []byte, at int64) bool
+
 	bytesMax *knob.Int
 	bytes    atomic.Int64
 	evicted  atomic.Uint64
@@ -57,7 +61,7 @@ func (s *Store) Get(group string) (Value, bool) {
 	}
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	if e := s.groups[group]; e != nil && e.live(time.Now()) {
+	if e := s.groups[group]; e != nil && e.live(time.Now()) && (s.Deleted == nil || !s.Deleted(e.Tail, e.Stamp/1000)) {
 		return e.Value, true
 	}
 	return Value{}, false

@@ -56,7 +56,9 @@ const (
 	KindTokens
 	KindErasure
 	KindUnfollow
-	kindUnknown // of a later release
+	KindDeletion // of messages
+	KindNote     // of a sweep; see deletion.Notes
+	kindUnknown  // of a later release
 )
 
 const (
@@ -128,6 +130,10 @@ func (e Entry) Kind() Kind {
 		return KindErasure
 	case strings.HasPrefix(s, unfollowPrefix):
 		return KindUnfollow
+	case strings.HasPrefix(s, deletionPrefix):
+		return KindDeletion
+	case strings.HasPrefix(s, notePrefix):
+		return KindNote
 	}
 	return kindUnknown
 }
@@ -170,6 +176,8 @@ func (e *Entry) erasedBy(erasure *Entry) bool {
 		return e.Stamp <= erasure.Stamp && e.Until <= erasure.Stamp
 	case KindGroup, KindTokens, KindUnfollow:
 		return e.Stamp <= erasure.Stamp
+	case KindDeletion, KindNote:
+		return e.Stamp <= erasure.Stamp && e.isOfUsersMessages()
 	}
 	return false
 }

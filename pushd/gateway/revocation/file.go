@@ -21,12 +21,15 @@ import (
 // FileName is the name of the record in a state directory.
 const FileName = "revocations"
 
+// ErrDisk marks a change that is in force, but that the node could not write to its disk.
+var ErrDisk = errors.New("the change is not on this node's disk")
+
 const (
 	headerPrefix = "pushfleet revocations "
 	header       = headerPrefix + "1\n"
 
-	compactEvery = time.Hour // if entries were dropped, because the file still names their users
-	slackLines   = 10_000    // replaced entries that the file may have, beyond one for each entry
+	compactEvery = 10 * time.Minute // if entries were dropped, because the file still names their users
+	slackLines   = 10_000           // replaced entries that the file may have, beyond one for each entry
 )
 
 // file is a log of entries. During a live upgrade two processes use it, so a writer takes a lock and first reads

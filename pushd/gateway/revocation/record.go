@@ -1,5 +1,5 @@
 // Package revocation is a node's record of what back ends have taken back: bans, logouts, removals from groups, a
-// user's earlier tokens, follows and erased users. It also holds the additions to groups, which undo removals.
+// user's earlier tokens, follows, messages and erased users. It also holds the additions to groups, which undo removals.
 //
 // Tokens and follows grant. An entry takes away only from the tokens that were issued before it, and a ban also lasts
 // for its time. An entry is kept until no such token is accepted any more (the knob tokens.lifetime_max).
@@ -23,7 +23,7 @@ import (
 )
 
 // ErrFull refuses an entry whose quota is used up.
-var ErrFull = errors.New("the node has reached its limit of membership overrides, bans or logouts for this application; try again later or raise the knob orders.max")
+var ErrFull = errors.New("the node has reached its limit of membership overrides, bans, logouts or deletions for this application; try again later or raise the knob orders.max")
 
 // Parts is the number of parts of a record. Each has its own lock, and is compared and copied as a whole.
 const Parts = 1024
@@ -60,7 +60,7 @@ type Config struct {
 	Apps  apps.Set     // each has its own quotas
 	Path  string       // of the file; "" keeps the record in memory
 	Log   *slog.Logger // needed with a Path
-	// DataAge returns for how long a backup can bring back a message. It may be nil.
+	// DataAge returns for how long a message can exist, or come back from a backup. It may be nil.
 	DataAge func() time.Duration
 }
 
@@ -74,6 +74,9 @@ type Record struct {
 	count  atomic.Int64 // mostly there are no entries, and nobody waits for a lock
 	parts  [Parts]part
 	file   file
+
+	latest   atomic.Int64          // the stamp of the latest deletion or erasure
+	prefixes atomic.Pointer[[]int] // the lengths of the deleted prefixes
 
 	mu      sync.Mutex // held for every change, before the lock of a part
 	quotas  []quota
@@ -177,6 +180,7 @@ func (r *Record) put(e Entry) (news bool) {
 		p.buckets = map[uint64][]Entry{}
 	}
 	p.buckets[bucket] = entries
+	r.noteDeletion(&e)
 	if e.Kind() == KindErasure {
 		r.dropped = true // the file may also name the user in entries that have expired
 		r.drop(p, bucket, func(old *Entry) bool { return old.erasedBy(&e) && hashedName(old.User) == e.User })

@@ -127,6 +127,7 @@ func New(c Config) (*Router, error) {
 	if r.Revocations == nil {
 		r.Revocations, _ = revocation.Open(revocation.Config{Knobs: c.Knobs.Revocations}) // fails only with a file
 	}
+	r.Retained.Deleted = r.Revocations.HidesTail
 	n := shardUsers(min(c.UsersMax, 64<<20))
 	if r.mem, err = slab.Map("router", shards*space(n)); err != nil {
 		return nil, errors.Join(err, groups.Close())

@@ -2,13 +2,13 @@ package stats
 
 import "net/netip"
 
-// Erase removes the name, the address, the groups and the client from the closed connections of a user.
-func (c *Closed) Erase(user string) {
+// Erase removes the name, the address, the groups and the client from the closed connections of a set of users.
+func (c *Closed) Erase(users map[string]bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for reason := range c.rings {
 		for i := range c.rings[reason].conns {
-			if conn := &c.rings[reason].conns[i]; conn.User == user || conn.Refused && conn.ClaimedUser == user {
+			if conn := &c.rings[reason].conns[i]; users[conn.User] || conn.Refused && users[conn.ClaimedUser] {
 				conn.User, conn.ClaimedUser, conn.Peer, conn.Detail = "", "", netip.AddrPort{}, ""
 				conn.Groups, conn.Labels.Client, conn.Labels.SocketID = nil, "", ""
 			}

@@ -8,10 +8,13 @@ import (
 	"github.com/pushfleet/pushfleet/internal/push"
 )
 
-// Forget closes a user's connections, and drops the user from the node's memory.
-func (c *Conns) Forget(ctx context.Context, user string) error {
+// Forget closes the connections of users, and drops the users from the node's memory.
+func (c *Conns) Forget(ctx context.Context, users []string) error {
 	shared := c.Loops.Shared
-	open := shared.Router.Connections(user)
+	var open []push.Handle
+	for _, user := range users {
+		open = append(open, shared.Router.Connections(user)...)
+	}
 	for _, h := range open {
 		err := c.Kick(ctx, h, push.CloseKicked)
 		if err != nil && !errors.Is(err, ErrNotFound) {
@@ -23,10 +26,14 @@ func (c *Conns) Forget(ctx context.Context, user string) error {
 			return err
 		}
 	}
-	shared.Router.Erase(user)
-	shared.Meters.History.Erase(ctx, user)
-	shared.Meters.Closed.Erase(user)
-	shared.Meters.Traffic.Erase(user)
+	set := map[string]bool{}
+	for _, user := range users {
+		set[user] = true
+		shared.Router.Erase(user)
+		shared.Meters.Traffic.Erase(user)
+	}
+	shared.Meters.History.Erase(ctx, set)
+	shared.Meters.Closed.Erase(set)
 	return nil
 }
 

@@ -34,6 +34,12 @@ func (r *Reader) finish(ctx context.Context, q *request, l limits) error {
 		return nil
 	}
 	for _, p := range q.parts {
+		if err := r.skipDisplaced(ctx, q, p); err != nil {
+			return err
+		}
+		if err := r.skipCleared(ctx, p); err != nil {
+			return err
+		}
 		if err := r.skipRemoved(ctx, q, p, l); err != nil {
 			return err
 		}
@@ -59,6 +65,7 @@ func (r *Reader) finish(ctx context.Context, q *request, l limits) error {
 			got.Upto = max(q.upto, got.Messages[n-1].Seq)
 		}
 	}
+	r.dropHidden(got)
 	got.Parked = q.cursor.Parked
 	if q.Look {
 		return nil
@@ -67,7 +74,7 @@ func (r *Reader) finish(ctx context.Context, q *request, l limits) error {
 	case !q.Floor:
 	case len(got.Messages) > 0 && !q.Uncounted:
 		r.countAttempt(q.To, q.cursor, got)
-	case len(got.Messages) == 0 && !lost: // only the client's acknowledgement shows that it has had the gap
+	case len(got.Messages) == 0 && !lost && got.Passed == 0: // only the client's acknowledgement shows that it has had the gap
 		r.advanceIdle(q.To, q.cursor, got.Upto)
 	}
 	if q.resumed != nil && len(got.Messages) > 0 {

@@ -14,8 +14,11 @@ import (
 // ttl has ended, and reads on until it has one that is valid, so that the caller can continue after it.
 func (r *Reader) Look(ctx context.Context, a store.Ask) (*store.Batch, error) {
 	got, err := r.lookOnce(ctx, a)
-	for err == nil && a.All == nil && len(got.Messages) > 0 {
-		read, last := len(got.Messages), got.Messages[len(got.Messages)-1].Seq
+	for err == nil && a.All == nil && (len(got.Messages) > 0 || got.Passed > 0) {
+		read, last := len(got.Messages), got.Passed
+		if read > 0 {
+			last = max(last, got.Messages[read-1].Seq)
+		}
 		now := r.now().UnixMilli()
 		got.Messages = slices.DeleteFunc(slices.Clone(got.Messages), func(m store.Message) bool { return m.Until != 0 && now > m.Until })
 		got.Expired += int64(read - len(got.Messages))

@@ -17,6 +17,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/acks"
 	"github.com/pushfleet/pushfleet/pushd/store/admissions"
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 	"github.com/pushfleet/pushfleet/pushd/store/msglog"
 	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
@@ -46,6 +47,7 @@ type Config struct {
 	OtherStoreNodes func() []string
 	Copy            *readcopy.Copy
 	Admissions      *admissions.Table
+	Deletions       deletion.Record // may be nil
 }
 
 // Reader answers requests for stored messages while Run runs. Its methods may be called from any goroutine.
@@ -81,6 +83,7 @@ type counters struct {
 
 // New returns a Reader.
 func New(client *streams.Client, log *msglog.Log, cursors *acks.Table, config Config) *Reader {
+	config.Deletions = deletion.OrNone(config.Deletions)
 	return &Reader{client: client, log: log, cursors: cursors, config: config, now: time.Now, heap: heapGuard{heap: runtimeHeap, collect: collectBlocks},
 		queue: make(chan queuedAsk, queuedMax), polls: make(chan *jetstream.StreamInfo, 1)}
 }
@@ -202,7 +205,7 @@ func (r *Reader) serve(ctx context.Context, asks []store.Ask) {
 		limits.first = max(limits.first, p.copied.first)
 	}
 	if err == nil {
-		r.checkDeleted(ctx, requests, limits.first)
+		r.checkDeleted(ctx, requests, r.config.Deletions.Front(limits.first))
 		r.loadStuck(ctx, requests)
 	}
 	for _, q := range requests {

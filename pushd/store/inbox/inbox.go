@@ -1,7 +1,7 @@
 // Package inbox assembles a node's access to one shard of the message store, and implements store.Store with it.
 // The work is done by these packages, each of which imports only packages that are listed after it:
 //
-//	maintenance  backup, restore, shrinking, erasure and the survey of backlogs
+//	maintenance  backup, restore, shrinking, erasure, sweeps and the survey of backlogs
 //	reminder     ack_timeout
 //	feed         follows, and forwarding from store nodes to gateways
 //	backlog      reading the messages that a client lacks
@@ -13,6 +13,7 @@
 //	digest       which users and groups the deleted messages were for
 //	provision    creating the streams, and their retention limits
 //	surplus      which messages are beyond inbox.messages_max
+//	deletion     what back ends have deleted
 //	streams      names, formats and requests of JetStream
 package inbox
 
@@ -33,6 +34,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store/admissions"
 	"github.com/pushfleet/pushfleet/pushd/store/backlog"
 	"github.com/pushfleet/pushfleet/pushd/store/cleaner"
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 	"github.com/pushfleet/pushfleet/pushd/store/feed"
 	"github.com/pushfleet/pushfleet/pushd/store/maintenance"
 	"github.com/pushfleet/pushfleet/pushd/store/msglog"
@@ -48,6 +50,7 @@ type Config struct {
 	Provision provision.Config
 	Copy      readcopy.Config
 	Events    store.Events
+	Deletions deletion.Record // may be nil
 
 	// See feed.Config.
 	Node    string
@@ -149,24 +152,24 @@ func assemble(c Config, gateway bool) (*Inbox, error) {
 	if err != nil {
 		return nil, fmt.Errorf("inbox: %w", err)
 	}
+	c.Deletions = deletion.OrNone(c.Deletions)
 	b := &Inbox{Client: client, config: c}
 	c.Provision.PauseWrites = func(ctx context.Context, change func(context.Context)) { b.Writer.PauseWrites(ctx, change) }
 	c.Provision.Gateway = gateway
 	b.Provisioner = provision.New(client, c.Provision)
 	b.Log = msglog.New(client, b.Provisioner, msglog.Config{Arrived: b.arrived, From: c.From, Since: c.Since, Losses: c.Losses,
 		Rewound: b.rewound, Restored: b.restored, Damaged: c.Refetch, Polled: b.polled, Read: b.read})
-	c.Copy.ErasedAfter = b.erasedAfter
 	b.Copy = readcopy.New(client, b.Log, c.Copy, c.otherStoreNodes)
 	b.Cleaner = cleaner.New(client, b.Log, b.Copy)
 	b.Acks = acks.New(client, b.Log, acks.Reports{Acked: c.Acked, Wanted: c.WantsAcks, Read: func(a store.Ask) bool { return b.Backlog.Read(a) }})
 	b.Admissions = admissions.New(client, b.Log.Paused)
 	b.Backlog = backlog.New(client, b.Log, b.Acks, backlog.Config{Parked: c.Parked, Evicted: c.Evicted, Belongs: c.Belongs,
-		OtherStoreNodes: c.otherStoreNodes, Copy: b.Copy, Admissions: b.Admissions})
+		OtherStoreNodes: c.otherStoreNodes, Copy: b.Copy, Admissions: b.Admissions, Deletions: c.Deletions})
 	b.Reminders = reminder.NewRecords(client, b.Acks, c.Belongs)
 	b.Writer = msglog.NewWriter(client, msglog.WriterConfig{Ready: b.Log.Ready, Wrote: c.Wrote, Settled: c.Events.Settled,
 		Remind: b.Reminders.Add, Peers: c.Peers, Gateway: gateway})
 	b.Maintenance = maintenance.New(client, b.Acks, maintenance.Config{Node: c.Node, Belongs: c.Belongs, Raising: b.Provisioner.Raising,
-		SurplusBefore: b.Backlog.SurplusBefore, CommonHistory: b.Log.CommonHistory, Copy: b.Copy,
+		SurplusBefore: b.Backlog.SurplusBefore, LastDisplaced: b.Backlog.LastDisplaced, Deletions: c.Deletions, Copy: b.Copy,
 		Spread: func(ctx context.Context, user string) bool { return b.Feed.Spread(ctx, user) }})
 	return b, nil
 }
@@ -201,7 +204,9 @@ func (b *Inbox) Close() {
 
 func (b *Inbox) arrived(m *store.Message) {
 	b.Acks.NoteMessage(m)
-	b.config.Events.Arrived(m)
+	if m.AfterHole || !b.config.Deletions.Hides(m) { // the node may lag; a hole makes the receivers read from the store
+		b.config.Events.Arrived(m)
+	}
 }
 
 func (b *Inbox) read(after uint64, subject string, m *store.Message, storedAt time.Time) {
@@ -231,26 +236,24 @@ func (b *Inbox) polled(info *jetstream.StreamInfo) {
 	}
 }
 
-// Forget drops this node's unwritten acknowledgements of a user and its cached messages. If the user's records
-// are deleted already, it also drops their follows.
+// Forget drops this node's unwritten acknowledgements of a user. If the user's records are deleted already, it also
+// drops their follows.
 func (b *Inbox) Forget(user string, deleted bool) {
 	b.Acks.Forget(user)
 	b.Admissions.Forget(user)
-	b.Copy.Hide(streams.MessageSubject(false, []byte(user)))
-	b.Backlog.DropCache()
 	if deleted {
 		b.Feed.ForgetFollows(user)
 	}
 }
 
-// erasedAfter is readcopy.Config.ErasedAfter.
-func (b *Inbox) erasedAfter(ctx context.Context, entry uint64) (readcopy.Covers, error) {
-	w, err := b.Maintenance.Erasures(ctx, entry, maintenance.Recipients{})
-	if err != nil || w.Entry == 0 {
-		return nil, err
-	}
-	return w.CoversCopy, nil
+// IsStoreNode reports whether this node reads the whole shard.
+func (b *Inbox) IsStoreNode() bool {
+	_, ok := b.Feed.(*feed.StoreNode)
+	return ok
 }
+
+// IsFirst reports whether this is the one store node that does the work which the shard needs only once.
+func (b *Inbox) IsFirst() bool { return b.config.CountsExpired() }
 
 // Node returns the name of this node.
 func (b *Inbox) Node() string { return b.config.Node }

@@ -74,7 +74,8 @@ func (op *Operator) Backup(ctx context.Context, w io.Writer) error {
 		return err
 	}
 	write := func(m *storebackup.Record) error {
-		if omitted.Has(m.Seq) {
+		stored := store.Message{Group: m.Kind == storebackup.GroupMessage, To: []byte(m.Name), Time: m.Time / 1e6, Data: m.Data}
+		if omitted.Has(m.Seq) || op.config.Deletions.Hides(&stored) {
 			return nil
 		}
 		return out.Write(m)

@@ -1,5 +1,5 @@
 // Package maintenance has the operator's tasks on a whole shard: backup, restore, shrinking to one replica, erasing
-// a user, and the survey of backlogs. They work on the streams, and do not depend on a node's position.
+// users, the sweep for deleted messages, and the survey of backlogs. They work on the streams, and do not depend on a node's position.
 //
 // A restore never reuses positions. It appends the messages on a reserved subject, so that JetStream rejects all
 // other writes, and then purges the older messages (restore.go). Each restored message has its old position in a
@@ -13,6 +13,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/pushd/store/acks"
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
@@ -28,8 +29,9 @@ type Config struct {
 	Raising func(*jetstream.StreamInfo) bool
 	// SurplusBefore is backlog.Reader.SurplusBefore.
 	SurplusBefore func(ctx context.Context, users []string) (map[string]uint64, error)
-	// CommonHistory is msglog.Log.CommonHistory.
-	CommonHistory func(ctx context.Context, last uint64) (uint64, error)
+	// LastDisplaced is backlog.Reader.LastDisplaced.
+	LastDisplaced func(ctx context.Context, subject string) (uint64, error)
+	Deletions     deletion.Record // may be nil
 	Copy          *readcopy.Copy
 }
 
@@ -39,10 +41,12 @@ type Operator struct {
 	cursors   *acks.Table
 	config    Config
 	surveying sync.Mutex
+	sweeping  sync.Mutex
 }
 
 // New returns an Operator.
 func New(client *streams.Client, cursors *acks.Table, config Config) *Operator {
+	config.Deletions = deletion.OrNone(config.Deletions)
 	return &Operator{client: client, cursors: cursors, config: config}
 }
 

@@ -59,7 +59,10 @@ func (op *Operator) Survey(ctx context.Context, from SurveyPosition, limit int) 
 	if err != nil {
 		return nil, err
 	}
-	messages = slices.DeleteFunc(messages, func(m surveyed) bool { return m.seq <= cursors[m.user].Seq })
+	messages = slices.DeleteFunc(messages, func(m surveyed) bool {
+		name := []byte(m.user)
+		return m.seq <= max(cursors[m.user].Seq, op.config.Deletions.Displaced(false, name)) || m.storedAt.UnixMilli() <= op.config.Deletions.Cleared(false, name)
+	})
 	users := make([]string, len(messages))
 	for i, m := range messages {
 		users[i] = m.user

@@ -46,11 +46,11 @@ func (b *batch) addKey(key uint64) {
 }
 
 // drop removes records from a batch that nobody reads yet.
-func (b *batch) drop(covers func(seq uint64, subject []byte) bool) {
+func (b *batch) drop(covers func(seq uint64, subject, body []byte) bool) {
 	keys := b.keys
 	b.keys, b.tags = nil, nil
 	for _, key := range keys {
-		if seq, subject, _ := b.record(key); !covers(seq, subject) {
+		if !covers(b.record(key)) {
 			b.addKey(key)
 		}
 	}
@@ -59,7 +59,7 @@ func (b *batch) drop(covers func(seq uint64, subject []byte) bool) {
 // startAfter removes the positions up to after from a batch that nobody reads yet.
 func (b *batch) startAfter(after uint64) {
 	b.after = after
-	b.drop(func(seq uint64, _ []byte) bool { return seq <= after })
+	b.drop(func(seq uint64, _, _ []byte) bool { return seq <= after })
 }
 
 func (b *batch) record(key uint64) (seq uint64, subject, body []byte) {

@@ -2,7 +2,6 @@ package readcopy
 
 import (
 	"context"
-	"maps"
 	"slices"
 	"time"
 
@@ -10,40 +9,8 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
-// hiddenFor is longer than an erasure may take.
-const hiddenFor = time.Hour
-
 // Covers reports whether a message is erased.
-type Covers func(seq uint64, subject []byte) bool
-
-// Hide makes the reads of a subject consult the log of erasures, because the message log deletes messages before Erase
-// does. Reading the message log instead would stop all writes while the server searches its blocks.
-func (c *Copy) Hide(subject string) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	maps.DeleteFunc(c.hidden, func(_ string, since time.Time) bool { return time.Since(since) > hiddenFor })
-	c.hidden[subject] = time.Now()
-}
-
-func (c *Copy) setInherited(covers Covers) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.inherited = covers
-}
-
-func (c *Copy) isHidden(subject string) bool {
-	c.mu.RLock()
-	defer c.mu.RUnlock()
-	_, hidden := c.hidden[subject]
-	return hidden
-}
-
-// pendingErasures returns a test for the erased messages that the files may still have, or nil.
-func (c *Copy) pendingErasures(ctx context.Context) (Covers, error) {
-	ctx, cancel := context.WithTimeout(ctx, streams.RequestTimeout)
-	defer cancel()
-	return c.config.ErasedAfter(ctx, c.erased.Load())
-}
+type Covers func(seq uint64, subject, data []byte) bool
 
 // erasure is a call of Erase.
 type erasure struct {
@@ -57,7 +24,10 @@ func (c *Copy) dropErased(b *batch) {
 	c.erasures = slices.DeleteFunc(c.erasures, func(e erasure) bool { return time.Since(e.at) > streams.StallMax })
 	for _, e := range c.erasures {
 		if b.after < e.upto {
-			b.drop(e.covers)
+			b.drop(func(seq uint64, subject, body []byte) bool {
+				m, _ := decodeBody(string(subject), seq, body) // this process has just encoded it
+				return e.covers(seq, subject, m.Data)
+			})
 		}
 	}
 }
@@ -88,7 +58,6 @@ func (c *Copy) Erase(ctx context.Context, entry, upto uint64, covers Covers) err
 			return c.remove()
 		}
 	}
-	c.erased.Store(entry)
 	if c.stale.Load() || len(c.contents.segments) == 0 || c.writeLabel(c.contents.identity) != nil {
 		return c.remove()
 	}
@@ -101,17 +70,25 @@ func (c *Copy) eraseIn(s *segment, covers Covers, buffer *[]byte) error {
 	if err != nil {
 		return err
 	}
-	isErased := func(seq uint64, subject string) bool { return covers(seq, []byte(subject)) }
-	affected := false
+	erased := map[uint64]bool{}
 	err = s.eachBlock(file, func(b *block) error {
-		affected = affected || len(b.entries) > 0 && isErased(b.entries[0].seq, b.subject)
+		subject := []byte(b.subject)
+		for _, e := range b.entries {
+			m, err := b.message(e)
+			if err != nil {
+				return err
+			}
+			if covers(e.seq, subject, m.Data) {
+				erased[e.seq] = true
+			}
+		}
 		return nil
 	})
-	if err != nil || !affected {
+	if err != nil || len(erased) == 0 {
 		return err
 	}
 	rest := newBatch(s.after)
-	if err := rest.addSegment(s, file, isErased); err != nil {
+	if err := rest.addSegment(s, file, func(seq uint64, _ string) bool { return erased[seq] }); err != nil {
 		return err
 	}
 	return c.write(rest)

@@ -49,11 +49,6 @@ func (c *Copy) load(ctx context.Context, info *jetstream.StreamInfo) error {
 	if err != nil || found.identity != identityOf(info) || erased < c.config.Erased {
 		return c.remove()
 	}
-	isErased, err := c.config.ErasedAfter(ctx, erased)
-	if err != nil {
-		return err
-	}
-	c.setInherited(isErased)
 	c.openSegments(&found)
 	same, err := c.sharesHistory(ctx, &found)
 	if err == nil && same {
@@ -179,7 +174,6 @@ func (c *Copy) removeFile(path string) {
 func (c *Copy) remove() error {
 	c.tail.reset()
 	c.cleaned.Store(nil)
-	c.setInherited(nil)
 	c.release()
 	c.stale.Store(false)
 	err := os.RemoveAll(c.config.Dir)

@@ -12,14 +12,12 @@ package readcopy
 
 import (
 	"cmp"
-	"context"
 	"hash/fnv"
 	"maps"
 	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/nats-io/nats.go/jetstream"
 
@@ -40,8 +38,6 @@ type Config struct {
 	Dir string
 	// Erased is the last entry of the log of erasures that the replica has applied.
 	Erased uint64
-	// ErasedAfter returns a test for the messages that were erased after an entry of that log, or nil if there are none.
-	ErasedAfter func(ctx context.Context, entry uint64) (Covers, error)
 
 	// For tests. Zero values stand for the usual ones.
 	SegmentBytes int
@@ -61,7 +57,6 @@ type Copy struct {
 	status  atomic.Pointer[string]  // see Problem
 	failing atomic.Bool             // the files cannot be written
 	cleaned atomic.Pointer[Cleaned] // may be nil
-	erased  atomic.Uint64           // the last entry of the log of erasures whose messages the files no longer have
 
 	writing  sync.Mutex // held while files change; guards the next two fields
 	closed   bool       // the files may belong to another Copy now
@@ -69,9 +64,6 @@ type Copy struct {
 
 	mu       sync.RWMutex // for changing the following fields, which also needs writing
 	contents contents
-	hidden   map[string]time.Time // subjects that are being erased, and since when; needs only mu
-	// inherited covers the erasures that were unfinished when the files were opened. It may be nil.
-	inherited Covers
 }
 
 // contents is what the files hold. The zero value is a copy that cannot answer.
@@ -112,9 +104,7 @@ func New(client *streams.Client, log *msglog.Log, config Config, storeNodes func
 	if config.Disk == nil {
 		config.Disk = diskOf
 	}
-	c := &Copy{client: client, log: log, config: config, storeNodes: storeNodes, wake: make(chan struct{}, 1), hidden: map[string]time.Time{}}
-	c.erased.Store(config.Erased)
-	return c
+	return &Copy{client: client, log: log, config: config, storeNodes: storeNodes, wake: make(chan struct{}, 1)}
 }
 
 // identityOf changes when a stream may have lost or changed old messages in another way than by its limits, as after
@@ -155,7 +145,7 @@ type Kind uint8
 const (
 	Messages  Kind = iota // those that the store keeps
 	Positions             // the same, but only Message.Seq may be set
-	// Erasable is like Positions, with the surplus that the log may still have. It ignores Hide.
+	// Erasable is like Positions, with the surplus that the log may still have. Only release 0.8.0 asks for it.
 	Erasable
 )
 
@@ -172,18 +162,10 @@ type Result struct {
 type request struct {
 	Query
 	identity uint64
-	erased   Covers // set by the node that answers; may be nil
 }
 
 // answer reads from this node's files.
-func (c *Copy) answer(ctx context.Context, r *request) Result {
-	var err error
-	if r.Kind != Erasable && c.isHidden(r.Subject) {
-		r.erased, err = c.pendingErasures(ctx)
-		if err != nil {
-			return Result{}
-		}
-	}
+func (c *Copy) answer(r *request) Result {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	have := &c.contents
@@ -193,8 +175,6 @@ func (c *Copy) answer(ctx context.Context, r *request) Result {
 	}
 	if r.Kind == Erasable {
 		r.Rule = c.deletedRule(c.log.Info())
-	} else if r.erased == nil && c.inherited != nil && c.inherited(1, []byte(r.Subject)) { // an erasure covers all earlier positions
-		r.erased = c.inherited
 	}
 	result, err := have.read(r, &head)
 	result.Complete = complete
@@ -209,9 +189,7 @@ func (c *Copy) answer(ctx context.Context, r *request) Result {
 func (c *contents) read(r *request, head *batch) (Result, error) {
 	after, hash := max(r.After, c.first-1), hashOf(r.Subject)
 	var counter surplus.Counter
-	wanted := func(seq uint64) bool {
-		return seq > after && counter.Keeps(r.Rule, seq) && (r.erased == nil || !r.erased(seq, []byte(r.Subject)))
-	}
+	wanted := func(seq uint64) bool { return seq > after && counter.Keeps(r.Rule, seq) }
 	blocks := []*block{head.find(hash, r.Subject, wanted)} // the newest first
 	found := len(blocks[0].entries)
 	for _, s := range slices.Backward(c.segments) {

@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"math/rand/v2"
 	"os"
 	"path/filepath"
@@ -19,6 +20,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 	"github.com/pushfleet/pushfleet/pushd/store/inboxtest"
 	"github.com/pushfleet/pushfleet/pushd/store/maintenance"
 	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
@@ -178,9 +180,22 @@ func (w *world) files() (all []byte) {
 	return all
 }
 
-// erase returns the function with which a replica applies the erasure to its copy.
+// erasedUser is a record in which all present messages of a user are deleted.
+type erasedUser struct {
+	deletion.Record
+	name string
+}
+
+func (e erasedUser) Hides(m *store.Message) bool { return string(m.To) == e.name }
+func (e erasedUser) Cleared(bool, []byte) int64  { return math.MaxInt64 }
+func (e erasedUser) Targets(int64) deletion.Targets {
+	return deletion.Targets{Keys: []deletion.Key{deletion.NameKey(false, store.Hash([]byte(e.name)))}}
+}
+
+// erase sweeps the log, and returns the function with which a replica applies that to its copy.
 func (w *world) erase(user string) (apply func()) {
-	if _, err := w.plain.Maintenance.Erase(w.t.Context(), user, maintenance.Recipients{}); err != nil {
+	op := maintenance.New(w.plain.Client, w.plain.Acks, maintenance.Config{Deletions: erasedUser{deletion.OrNone(nil), user}})
+	if err := op.Sweep(w.t.Context(), maintenance.Recipients{}, func(context.Context, deletion.Notes) error { return nil }); err != nil {
 		w.t.Fatal(err)
 	}
 	return w.readErasures()
@@ -193,7 +208,8 @@ func (w *world) readErasures() (apply func()) {
 	}
 	w.erased = wipe.Entry
 	return func() {
-		if err := w.node.Copy.Erase(w.t.Context(), wipe.Entry, wipe.CopyUpto, wipe.CoversCopy); err != nil {
+		covers := func(seq uint64, subject, data []byte) bool { return wipe.Covers(streams.Messages, seq, subject, data) }
+		if err := w.node.Copy.Erase(w.t.Context(), wipe.Entry, wipe.After[streams.Messages], covers); err != nil {
 			w.t.Fatal(err)
 		}
 	}
@@ -312,54 +328,6 @@ func TestRestartKeepsTheSegments(t *testing.T) {
 	}
 }
 
-func TestUnfinishedErasureIsHiddenAfterARestart(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t, 1, "inbox.messages_max", "1000")
-	w.write(1000)
-	w.awaitCopy()
-	w.restart(func() {
-		w.erase(name(3))
-		w.erased = 0 // the replica has not applied it
-	})
-	w.awaitCopy()
-	if !bytes.Contains(w.files(), []byte("<"+name(3)+":")) {
-		t.Fatal("the copy was built again")
-	}
-	for _, x := range []*inboxtest.Node{w.node, w.gateway} {
-		query := readcopy.Query{Subject: streams.MessageSubject(false, []byte(name(3))), Count: 10, Bytes: 1000}
-		if got := x.Copy.Read(t.Context(), query)[0]; len(got.Messages) > 0 {
-			t.Errorf("the copy returns %d erased messages", len(got.Messages))
-		}
-	}
-}
-
-// The erasing node has crashed after it deleted the messages from the log, and before it wrote the last entry.
-func TestInterruptedErasureLeavesTheCopy(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t, 1, "inbox.messages_max", "1000")
-	w.write(400)
-	w.awaitCopy()
-	done, err := w.plain.Maintenance.Erase(t.Context(), name(3), maintenance.Recipients{})
-	if err != nil || done.Messages == 0 {
-		t.Fatal(done, err)
-	}
-	erasures, err := w.plain.Client.JS.Stream(t.Context(), streams.Erasures)
-	if err == nil {
-		err = erasures.DeleteMsg(t.Context(), done.Entry)
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-	if pending, err := w.plain.Maintenance.Erasures(t.Context(), 0, maintenance.Recipients{}); err != nil || len(pending.After) > 0 {
-		t.Errorf("records that may still exist would be overwritten in %v: %v", pending.After, err)
-	}
-	w.readErasures()()
-	w.expectErased(name(3))
-	w.restart(func() {})
-	w.awaitCopy()
-	w.compare("interrupted erasure")
-}
-
 func TestDisplacedMessagesLeaveTheFiles(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1, "inbox.messages_max", "10")
@@ -438,54 +406,20 @@ func TestCopyIsIncompleteAfterAHole(t *testing.T) {
 	}
 }
 
-func TestErasureDeletesByPosition(t *testing.T) {
+// A purge would stop all writes while the server searches its blocks for the user.
+func TestSweepDeletesByPosition(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, 1)
 	w.write(300)
 	w.awaitCopy()
-	deletions, err := w.gateway.Client.Conn.SubscribeSync("$JS.API.STREAM.MSG.DELETE." + streams.Messages)
+	purges, err := w.plain.Client.Conn.SubscribeSync("$JS.API.STREAM.PURGE." + streams.Messages)
 	if err != nil {
 		t.Fatal(err)
 	}
-	w.node.Forget(name(3), false)
-	done, err := w.gateway.Maintenance.Erase(t.Context(), name(3), maintenance.Recipients{})
-	if n, _, _ := deletions.Pending(); err != nil || n == 0 || uint64(n) != done.Messages {
-		t.Errorf("%d of %d messages were deleted by position: %v", n, done.Messages, err)
+	w.erase(name(3))()
+	if n, _, _ := purges.Pending(); n > 0 {
+		t.Errorf("%d purges", n)
 	}
-	w.compare("erased")
-}
-
-// A purge, or a read of the log, would stop all writes while the server searches its blocks for the user.
-func TestErasureOfAnActiveUserDoesNotSearchTheLog(t *testing.T) {
-	t.Parallel()
-	w := newWorld(t, 1, "inbox.messages_max", "3")
-	w.write(300)
-	w.awaitCopy()
-	x := w.node
-	purges, err := x.Client.Conn.SubscribeSync("$JS.API.STREAM.PURGE." + streams.Messages)
-	if err != nil {
-		t.Fatal(err)
-	}
-	eraser := maintenance.New(x.Client, x.Acks, maintenance.Config{Copy: x.Copy, CommonHistory: func(ctx context.Context, last uint64) (uint64, error) {
-		w.plain.Fill(1, name) // arrives just before the deletions
-		return x.Log.CommonHistory(ctx, last)
-	}})
-	x.Forget(name(0), false)
-	done, err := eraser.Erase(t.Context(), name(0), maintenance.Recipients{})
-	if n, _, _ := purges.Pending(); err != nil || n > 0 || done.Messages != 3 {
-		t.Fatalf("erased %d messages with %d purges: %v", done.Messages, n, err)
-	}
-	w.plain.Expect(w.plain.Fetch(name(0), 0), "0")
-	expectNewMessage := func() {
-		t.Helper()
-		var got readcopy.Result
-		x.Await("an answer of the copy", func() bool {
-			got = x.Copy.Read(t.Context(), readcopy.Query{Subject: streams.MessageSubject(false, []byte(name(0))), Count: 10, Bytes: 1000})[0]
-			return got.Upto >= w.plain.Last()
-		})
-		x.Expect(&store.Batch{Messages: got.Messages}, "0")
-	}
-	expectNewMessage()
-	w.readErasures()()
-	expectNewMessage()
+	w.plain.Expect(w.plain.Fetch(name(3), 0))
+	w.expectErased(name(3))
 }

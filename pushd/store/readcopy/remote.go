@@ -45,7 +45,7 @@ func (c *Copy) Read(ctx context.Context, queries ...Query) []Result {
 		return results
 	}
 	for i := range requests {
-		results[i] = c.answer(ctx, &requests[i])
+		results[i] = c.answer(&requests[i])
 	}
 	return results
 }
@@ -74,7 +74,7 @@ func (c *Copy) Serve(ctx context.Context, node string) error {
 		requests, err := c.client.Conn.QueueSubscribe(subjectOf(node), "copy", func(m *nats.Msg) {
 			var result Result
 			if r, ok := decodeRequest(m.Data); ok {
-				result = c.answer(ctx, &r)
+				result = c.answer(&r)
 			}
 			if m.Respond(result.encode()) != nil { // too large
 				_ = m.Respond(new(Result).encode())

@@ -17,7 +17,7 @@ func (s *Records) describeDeleted(ctx context.Context, due []store.Reminder, mes
 	for i, m := range messages {
 		if m == nil {
 			missing = append(missing, i)
-			queries = append(queries, streams.NewestOf(streams.JobPrefix+keyOf(due[i].Seq)))
+			queries = append(queries, streams.NewestOf(streams.JobPrefix+KeyOf(due[i].Seq)))
 		}
 	}
 	if len(missing) == 0 {

@@ -24,7 +24,8 @@ const singleReadsMax = 8
 
 var errEnough = errors.New("enough reminders were read")
 
-func keyOf(seq uint64) string { return keyPrefix + strconv.FormatUint(seq, 10) }
+// KeyOf returns the key of the reminder of the message at a position.
+func KeyOf(seq uint64) string { return keyPrefix + strconv.FormatUint(seq, 10) }
 
 // OwnsKey reports whether a record in the stream of jobs belongs to this package.
 func OwnsKey(key string) bool { return strings.HasPrefix(key, keyPrefix) || key == store.ReminderLease }
@@ -34,7 +35,7 @@ func Put(ctx context.Context, client *streams.Client, reminders []store.Reminder
 	for some := range slices.Chunk(reminders, batch) {
 		records := make(map[string][]byte, len(some))
 		for _, r := range slices.Backward(some) { // the first reminder of a message wins
-			records[keyOf(r.Seq)], _ = json.Marshal(r) // only numbers and strings
+			records[KeyOf(r.Seq)], _ = json.Marshal(r) // only numbers and strings
 		}
 		soon, cancel := context.WithTimeout(ctx, client.Knobs.Timeout.Get())
 		err := client.CreateMany(soon, records)
@@ -141,7 +142,7 @@ func (s *Records) Delete(ctx context.Context, upto uint64, others []store.Remind
 		revisions[keyPrefix+"*"] = upto
 	}
 	for _, r := range others {
-		revisions[keyOf(r.Seq)] = r.Revision
+		revisions[KeyOf(r.Seq)] = r.Revision
 	}
 	return s.client.DeleteMany(ctx, revisions)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -54,7 +55,7 @@ func (c *Client) DeleteSome(ctx context.Context, state *jetstream.StreamState, m
 		}
 		positions = append(positions, m.Seq)
 	}
-	if err := c.deleteMessages(ctx, positions); err != nil {
+	if err := c.deleteTogether(ctx, Messages, positions); err != nil {
 		return messages, err
 	}
 	rest = messages[len(positions):]
@@ -65,12 +66,22 @@ func (c *Client) DeleteSome(ctx context.Context, state *jetstream.StreamState, m
 	return rest, nil
 }
 
-// deleteMessages avoids a sync for each deletion. Replicas need no help with that, because they sync only their Raft log.
-func (c *Client) deleteMessages(ctx context.Context, positions []uint64) error {
+// Delete deletes records of a stream other than Messages. A record that is already gone is no error.
+func (c *Client) Delete(ctx context.Context, stream string, positions []uint64) error {
+	for some := range slices.Chunk(positions, deletionsMax) {
+		if err := c.deleteTogether(ctx, stream, some); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// deleteTogether avoids a sync for each deletion. Replicas need no help with that, because they sync only their Raft log.
+func (c *Client) deleteTogether(ctx context.Context, stream string, positions []uint64) error {
 	if c.Replicas == 1 && !c.External {
 		soon, cancel := context.WithTimeout(ctx, UpdateTimeout)
 		defer cancel()
-		if engine.DeleteTogether(soon, c.Conn, Messages, positions) == nil {
+		if engine.DeleteTogether(soon, c.Conn, stream, positions) == nil {
 			return nil
 		}
 	}
@@ -78,5 +89,5 @@ func (c *Client) deleteMessages(ctx context.Context, positions []uint64) error {
 	for i, seq := range positions {
 		bodies[i] = deletionOf(seq)
 	}
-	return c.pipeline(ctx, deletionsMax, requestsTo(deletePrefix+Messages, bodies), func(_ int, m *nats.Msg) error { return deletionError(m) })
+	return c.pipeline(ctx, deletionsMax, requestsTo(deletePrefix+stream, bodies), func(_ int, m *nats.Msg) error { return deletionError(m) })
 }

@@ -15,7 +15,7 @@ const (
 	Acks     = "PUSH_FLOORS"   // how far each user has acknowledged
 	Follows  = "PUSH_FOLLOWS"  // the groups that each user follows
 	Jobs     = "PUSH_JOBS"     // jobs and reminders, by key; created with its first record
-	Erasures = "PUSH_ERASURES" // hashes of erased users; created with its first record
+	Erasures = "PUSH_ERASURES" // hashes of what the replicas must overwrite; created with its first record
 )
 
 // The subjects of the streams. A prefix is followed by a name in the form of AppendName, or by a key.

@@ -1,24 +1,27 @@
-// Package erase removes a user from a fleet. The node that takes the call has all nodes drop the user
-// from memory, deletes the user's records in the store, and waits until each replica has overwritten
-// them on its disk. A replica finds that work in the store, so it also does it after an absence.
+// Package erase deletes messages and users from a fleet.
+//
+// The node that takes a call puts it into the record of revocations of all nodes, which makes the messages unreadable
+// (spread.go). For a user, it also has all nodes drop the user from memory, and deletes the user's other records in the
+// store. The bytes go later, for all calls together: a store node sweeps each shard (sweep.go), and each replica
+// overwrites what the sweep has deleted (replica.go). A replica finds that work in the store, so it also does it after
+// an absence.
 package erase
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"encoding/json"
-	"fmt"
 	"log/slog"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/broker/jobs"
 	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
+	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 	"github.com/pushfleet/pushfleet/pushd/store/maintenance"
 	"github.com/pushfleet/pushfleet/pushd/store/reminder"
@@ -28,9 +31,10 @@ import (
 const Question = "erase="
 
 const (
-	askEvery   = 100 * time.Millisecond
-	silenceMax = 10 * time.Second // after which a node counts as unreachable
-	waitMax    = 2 * time.Minute  // for the nodes that answer
+	askEvery    = 100 * time.Millisecond
+	silenceMax  = 10 * time.Second // after which a node counts as unreachable
+	waitMax     = 2 * time.Minute  // for the nodes that answer
+	erasuresMax = 32               // at a time; further calls wait
 )
 
 var recipients = maintenance.Recipients{
@@ -40,11 +44,11 @@ var recipients = maintenance.Recipients{
 		}
 		return jobs.Recipients(key, record)
 	},
-	Without: func(key string, record []byte, user string) []byte {
-		if named, ok := reminder.UserOf(key, record); ok && named == user {
+	Without: func(key string, record []byte, erased func(string) bool) []byte {
+		if user, ok := reminder.UserOf(key, record); ok && erased(user) {
 			return reminder.Anonymous(record)
 		}
-		return jobs.Without(key, record, user)
+		return jobs.Without(key, record, erased)
 	},
 }
 
@@ -55,6 +59,8 @@ type Config struct {
 	Dir      string // engine.Store.Dir, also on a node without a replica
 	External bool   // the store is an external NATS
 	Log      *slog.Logger
+	Record   *revocation.Record
+	AgeMax   func() time.Duration   // of a stored message
 	Replica  func() *engine.Replica // may return nil
 	Shard    string                 // of the node's replica; "" is the main shard
 	Shards   func() []string        // of the fleet; none without a store
@@ -65,138 +71,168 @@ type Config struct {
 	// Peers returns the names of the other nodes, and Ask the answer of one of them, or nil.
 	Peers func() []string
 	Ask   func(ctx context.Context, node, question string) []byte
-	// Forget closes a user's connections on this node, and drops the user from its memory.
-	Forget func(ctx context.Context, user string) error
+	// Forget closes the connections of users on this node, and drops the users from its memory.
+	Forget func(ctx context.Context, users []string) error
 }
 
 // Eraser is one node's part. Its methods may be called from any goroutine.
 type Eraser struct {
 	Config
-	wake chan struct{}
+	wake  chan struct{}
+	slots chan struct{} // one for each running erasure
 
-	mu        sync.Mutex
-	forgets   map[string]bool // by request ID: true once finished
-	announced map[uint64]bool // entries of the log that are not wiped yet, and of which the node was told
-	wipeErr   error           // of the last attempt
-
-	unfinishedSince time.Time // when the oldest unfinished erasure began, or zero
+	mu       sync.Mutex
+	forgets  map[string]bool // by request ID: true once finished
+	wipeErr  error           // of the replica's last attempt
+	sweepErr error           // of the last sweep, if that is overdue
 }
 
-// New returns an Eraser. A node with a replica must also call Run.
+// New returns an Eraser. Every node must also call RunSweeps, and a node with a replica RunReplica.
 func New(c Config) *Eraser {
-	return &Eraser{Config: c, wake: make(chan struct{}, 1), forgets: map[string]bool{}, announced: map[uint64]bool{}}
+	return &Eraser{Config: c, wake: make(chan struct{}, 1), slots: make(chan struct{}, erasuresMax), forgets: map[string]bool{}}
 }
 
-// request asks a node to forget a user and, if it has an entry for its shard, to wipe its replica. It is repeated
-// until the node has finished.
-type request struct {
-	ID      string            `json:"id"`
-	User    []byte            `json:"user"`
-	Deleted bool              `json:"deleted,omitempty"` // from the store
-	Entries map[string]uint64 `json:"entries,omitempty"` // in the log of erasures, by shard
-}
-
-// response says how far a node is.
-type response struct {
-	Done      bool     `json:"erased"`
-	Node      string   `json:"erasing_node"` // a node that does not know the question leaves it out
-	Replica   bool     `json:"replica,omitempty"`
-	Error     string   `json:"error,omitempty"`
-	OldCopies []string `json:"old_copies,omitempty"`
-}
-
-// Erase removes a user from all nodes. An error is the store's, and the call can then be repeated.
-func (e *Eraser) Erase(ctx context.Context, user string) (result pushdapi.Erased, err error) {
-	nodes := append(e.Peers(), e.Node)
-	// The connections end first, or they would acknowledge messages after the deletion.
-	responses := e.askAll(ctx, nodes, request{User: []byte(user)}, nil)
-	var deleted maintenance.Erased
-	entries := map[string]uint64{}
-	for _, shard := range e.Shards() { // a move leaves a copy behind, and jobs are in the main shard
-		b := e.Inbox(ctx, shard)
-		if b == nil {
-			return result, engine.ErrNoStore
-		}
-		one, err := b.Maintenance.Erase(ctx, user, recipients)
+// Erase makes all data of some users unreadable. An error is revocation.ErrFull, revocation.ErrDisk or the store's, and the call
+// can then be repeated.
+func (e *Eraser) Erase(ctx context.Context, users []string) (result pushdapi.Erased, err error) {
+	select {
+	case e.slots <- struct{}{}:
+		defer func() { <-e.slots }()
+	case <-ctx.Done():
+		return result, ctx.Err()
+	}
+	users = slices.Compact(slices.Sorted(slices.Values(users)))
+	shards, err := e.openShards(ctx)
+	if err != nil {
+		return result, err
+	}
+	for _, b := range shards {
+		count, err := b.Backlog.Count(ctx, slices.DeleteFunc(slices.Clone(users), func(user string) bool { return !b.Belongs(user) }))
 		if err != nil {
 			return result, err
 		}
-		entries[shard], deleted.Replicas = one.Entry, append(deleted.Replicas, one.Replicas...)
-		if b.Belongs(user) {
-			deleted.Messages, deleted.Groups = one.Messages, one.Groups
+		result.Messages += count
+	}
+	// The connections end first, or they would acknowledge messages after the deletion.
+	nodes := append(e.Peers(), e.Node)
+	responses := e.askAll(ctx, nodes, request{Users: users}, nil)
+	unanswered, err := e.record(ctx, erasuresOf(users))
+	if err != nil {
+		return result, err
+	}
+	for _, b := range shards { // a move leaves a copy behind, and jobs are in the main shard
+		follows, err := b.Maintenance.Erase(ctx, users, recipients)
+		if err != nil {
+			return result, err
 		}
+		result.Follows += follows
 	}
-	if len(entries) > 0 {
-		responses = e.askAll(ctx, nodes, request{User: []byte(user), Deleted: true, Entries: entries}, responses)
+	responses = e.askAll(ctx, nodes, request{Users: users, Deleted: true}, responses)
+	for _, node := range unanswered {
+		responses[node] = nil
 	}
-	result = pushdapi.Erased{Complete: true, Messages: deleted.Messages, Follows: deleted.Groups, ExternalStore: e.External && len(entries) > 0}
-	if e.External {
-		deleted.Replicas = nil
-	}
-	for _, node := range deleted.Replicas {
-		if _, asked := responses[node]; !asked && node != "" {
-			responses[node] = nil
-		}
-	}
+	result.Complete, result.ExternalStore = true, e.External && len(shards) > 0
 	for _, node := range slices.Sorted(maps.Keys(responses)) {
-		n := describe(node, responses[node], slices.Contains(deleted.Replicas, node))
-		result.Nodes, result.Complete = append(result.Nodes, n), result.Complete && n.State == pushdapi.NodeErased
+		n := describeErasure(node, responses[node])
+		result.Nodes = append(result.Nodes, n)
+		if n.State != pushdapi.NodeErased {
+			result.Complete, result.UnansweredNodes = false, append(result.UnansweredNodes, node)
+		}
 	}
-	e.Log.Info("erased a user", "messages", result.Messages, "complete", result.Complete)
+	e.Log.Info("erased users", "users", len(users), "messages", result.Messages, "complete", result.Complete)
 	return result, nil
 }
 
-func describe(node string, r *response, replica bool) pushdapi.ErasedNode {
-	n := pushdapi.ErasedNode{Node: node, State: pushdapi.NodeErased, Replica: replica || r != nil && r.Replica}
-	const memory = "If the node is still running, its memory still holds the user's connections, replay buffer and history: erase the user again when it is back."
+func erasuresOf(users []string) []revocation.Entry {
+	entries := make([]revocation.Entry, len(users))
+	for i, user := range users {
+		entries[i] = revocation.Erasure(user)
+	}
+	return entries
+}
+
+// Delete makes the messages that an entry describes unreadable. It returns the nodes that have not confirmed that.
+// The error is revocation.ErrFull or revocation.ErrDisk.
+func (e *Eraser) Delete(ctx context.Context, entry revocation.Entry) (unanswered []string, err error) {
+	return e.record(ctx, []revocation.Entry{entry})
+}
+
+func (e *Eraser) openShards(ctx context.Context) (shards []*inbox.Inbox, err error) {
+	for _, shard := range e.Shards() {
+		b := e.Inbox(ctx, shard)
+		if b == nil {
+			return nil, store.ErrUnavailable
+		}
+		shards = append(shards, b)
+	}
+	return shards, nil
+}
+
+func describeErasure(node string, r *response) pushdapi.ErasedNode {
+	n := pushdapi.ErasedNode{Node: node, State: pushdapi.NodeErased, Replica: r != nil && r.Replica}
 	switch {
-	case r == nil && replica:
-		n.State, n.Detail = pushdapi.NodeUnreachable, "Its replica erases the user automatically when it returns; if it does not return, destroy its disk. "+memory
 	case r == nil:
-		n.State, n.Detail = pushdapi.NodeUnreachable, memory
+		n.State, n.Detail = pushdapi.NodeUnreachable, "It learns of the erasure when it returns. If it has kept running, its memory still has the history of the user's messages: erase the user again then."
 	case !r.Done:
-		n.State, n.Detail = pushdapi.NodePending, fmt.Sprintf("Erasure continues automatically (%s). Erase the user again to confirm.", cmp.Or(r.Error, "still working"))
-	case len(r.OldCopies) > 0:
-		n.State, n.Detail = pushdapi.NodeOldCopy, "Its disk has an unused copy of the store, which is not erased: delete "+strings.Join(r.OldCopies, " and ")+"."
+		n.State, n.Detail = pushdapi.NodePending, "It is still closing connections. Erase the user again to confirm."
 	}
 	return n
 }
 
-// askAll returns the last response of each node, or nil for a node that has fallen silent.
-// It does not wait again for a node that was silent in the round before.
+// askAll repeats a request until each node has finished. It returns the last response of each node, or nil for a node
+// that has fallen silent. It does not wait again for a node that was silent in the round before.
 func (e *Eraser) askAll(ctx context.Context, nodes []string, q request, before map[string]*response) map[string]*response {
 	ctx, cancel := context.WithTimeout(ctx, waitMax)
 	defer cancel()
 	q.ID = rand.Text()
-	text, _ := json.Marshal(q)
 	last := make([]*response, len(nodes))
 	var all sync.WaitGroup
 	for i, node := range nodes {
 		all.Go(func() {
-			for heard := time.Now(); ctx.Err() == nil; time.Sleep(askEvery) {
-				var r response
-				if json.Unmarshal(e.ask(ctx, node, Question+string(text)), &r) == nil && r.Node == node {
-					if last[i], heard = &r, time.Now(); r.Done {
+			for heard, pause := time.Now(), time.Millisecond; ctx.Err() == nil; pause = min(2*pause, askEvery) {
+				if r := e.ask(ctx, node, &q); r != nil {
+					if last[i], heard = r, time.Now(); r.Done {
 						return
 					}
 				} else if time.Since(heard) > silenceMax || before != nil && before[node] == nil && last[i] == nil {
 					last[i] = nil
 					return
 				}
+				time.Sleep(pause)
 			}
 		})
 	}
 	all.Wait()
-	byNode := make(map[string]*response, len(nodes))
-	for i, node := range nodes {
-		byNode[node] = last[i]
-	}
-	return byNode
+	return byNode(nodes, last)
 }
 
-func (e *Eraser) ask(ctx context.Context, node, question string) []byte {
-	if node == e.Node {
-		return e.Answer(question)
+// askOnce returns the response of each node, or nil.
+func (e *Eraser) askOnce(ctx context.Context, nodes []string, q request) map[string]*response {
+	responses := make([]*response, len(nodes))
+	var all sync.WaitGroup
+	for i, node := range nodes {
+		all.Go(func() { responses[i] = e.ask(ctx, node, &q) })
 	}
-	return e.Ask(ctx, node, question)
+	all.Wait()
+	return byNode(nodes, responses)
+}
+
+func byNode(nodes []string, responses []*response) map[string]*response {
+	all := make(map[string]*response, len(nodes))
+	for i, node := range nodes {
+		all[node] = responses[i]
+	}
+	return all
+}
+
+func (e *Eraser) ask(ctx context.Context, node string, q *request) *response {
+	if node == e.Node {
+		return e.respond(q)
+	}
+	text, _ := json.Marshal(q)
+	var r response
+	if json.Unmarshal(e.Ask(ctx, node, Question+string(text)), &r) != nil || r.Node != node {
+		return nil
+	}
+	return &r
 }

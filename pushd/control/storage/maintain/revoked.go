@@ -4,7 +4,6 @@ import (
 	"encoding/json"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/pushfleet/pushfleet/internal/storebackup"
 	"github.com/pushfleet/pushfleet/pushd/broker/jobs"
@@ -20,13 +19,15 @@ func (s *Service) withoutRevoked(h *storebackup.Header, r *storebackup.Record) *
 	case !revocations.Any():
 		return r
 	case r.Kind.IsMessage():
-		if r.Kind == storebackup.UserMessage && revocations.ErasedSince(user, time.Unix(0, r.Time)) {
+		if revocations.Hides(&store.Message{Group: r.Kind == storebackup.GroupMessage, To: []byte(r.Name), Time: r.Time / 1e6, Data: r.Data}) {
 			return nil
 		}
 		return r
 	case r.Kind == storebackup.Job:
 		edited := *r
-		edited.Data = jobs.WithoutAll(r.Name, r.Data, func(user string) bool { return revocations.ErasedSince(user, h.Created) })
+		if data := jobs.Without(r.Name, r.Data, func(user string) bool { return revocations.ErasedSince(user, h.Created) }); data != nil {
+			edited.Data = data
+		}
 		return &edited
 	case revocations.ErasedSince(user, h.Created):
 		return nil

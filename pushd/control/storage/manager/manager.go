@@ -18,6 +18,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/control/membership"
 	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 	"github.com/pushfleet/pushfleet/pushd/store/feed"
 	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 	"github.com/pushfleet/pushfleet/pushd/store/maintenance"
@@ -48,6 +49,7 @@ type Config struct {
 // inbox.Config.
 type Hooks struct {
 	Events    store.Events
+	Deletions deletion.Record
 	Wrote     func(data []byte, r store.WriteResult)
 	Evicted   func(user string)
 	Parked    func(user string, m *store.Message)
@@ -176,7 +178,7 @@ func (r *Manager) open(ctx context.Context, e engine.Shard, storeNode bool, read
 		Provision: provision.Config{Authority: r.retentionAuthority, Fleet: fleet, Evicted: evicted,
 			Outgrown:   func() bool { return copies == 1 && e.Together(conn) },
 			Generation: r.generation},
-		Copy: readCopy, Events: hooks.Events, Node: r.c.Node.NodeName, Peers: r.peers(e), Reaches: r.c.Member.Reaches, Joined: hooks.Joined,
+		Copy: readCopy, Events: hooks.Events, Deletions: hooks.Deletions, Node: r.c.Node.NodeName, Peers: r.peers(e), Reaches: r.c.Member.Reaches, Joined: hooks.Joined,
 		From: r.last.Load(), Since: r.since, Losses: &r.losses, Rewound: hooks.Rewound, Refetch: hooks.Restored, Wrote: hooks.Wrote,
 		Acked: r.reportAck, WantsAcks: hooks.WantsAcks, Parked: hooks.Parked, Evicted: hooks.Evicted, Belongs: r.c.Belongs, CountsExpired: func() bool { return r.firstStore(e) },
 	})

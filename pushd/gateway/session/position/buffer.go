@@ -1,6 +1,8 @@
 package position
 
 import (
+	"time"
+
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
@@ -69,7 +71,7 @@ func (t *Tracker) advance(slot uint32, c *conn.Conn, pos uint32) bool {
 		missed, lacks := t.node.Router.Missed(t.conns.Handle(slot), c.Users, t.states[slot].queued, pos)
 		t.checkReplay(slot, c, lacks, "", "")
 		for _, m := range missed {
-			t.offerOnce(slot, c, m.Msg, m.Pos)
+			t.offerReplayed(slot, c, m)
 		}
 	}
 	t.states[slot].queued = pos
@@ -100,10 +102,31 @@ func (t *Tracker) replay(slot uint32, c *conn.Conn, q *replay.Resume, last, star
 			t.replaying[slot] = true
 			return
 		}
-		t.offerOnce(slot, c, m.Msg, m.Pos)
+		t.offerReplayed(slot, c, m)
 		t.states[slot].queued = m.Pos
 	}
 	delete(t.replaying, slot)
+}
+
+func (t *Tracker) offerReplayed(slot uint32, c *conn.Conn, m replay.Message) {
+	if !t.dropDeleted(m.Msg) {
+		t.offerOnce(slot, c, m.Msg, m.Pos)
+	}
+}
+
+// dropDeleted releases a replayed message if a back end has deleted it, and reports whether it did.
+func (t *Tracker) dropDeleted(msg slab.Ref) bool {
+	record := t.node.Router.Revocations
+	if record.Latest() == 0 {
+		return false
+	}
+	meta := t.node.Messages.Meta(msg)
+	age := time.Duration(t.node.Clock.Now()-meta.At) + meta.Transit.Duration()
+	deleted := record.HidesTail(t.node.Messages.Tail(msg), time.Now().Add(-age).UnixMilli())
+	if deleted {
+		t.queues.Bin().Release(msg)
+	}
+	return deleted
 }
 
 func (t *Tracker) continueReplay(slot uint32, c *conn.Conn) {

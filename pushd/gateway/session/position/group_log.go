@@ -197,7 +197,7 @@ func (g *GroupLogs) step(slot uint32, c *conn.Conn, r *groupReplay) (done bool) 
 	if r.placed {
 		action = r.log.Read(&r.place, func(msg slab.Ref) bool {
 			fits := g.queues.Room(&c.Queue, int(g.node.Messages.Meta(msg).Len))
-			if fits {
+			if fits && !g.tracker.dropDeleted(msg) {
 				g.out.Offer(slot, c, msg, 0)
 			}
 			return fits

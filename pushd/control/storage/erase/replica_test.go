@@ -23,7 +23,7 @@ func TestClosedReplicaIsNoOldCopy(t *testing.T) {
 		t.Fatal(err)
 	}
 	for owned, want := range map[bool]string{true: pushdapi.NodePending, false: pushdapi.NodeOldCopy} {
-		if got := describe("a", respond(t, Config{Dir: dir}, owned), owned); got.State != want {
+		if got := describeDisk("a", respond(t, Config{Dir: dir}, owned)); got.State != want {
 			t.Errorf("owned %v: %+v", owned, got)
 		}
 	}
@@ -36,34 +36,42 @@ func TestDataThatWasSetAsideIsAnOldCopy(t *testing.T) {
 		if err := errors.Join(os.Mkdir(filepath.Join(state, "aside"), 0o700), os.Mkdir(aside, 0), os.Mkdir(filepath.Join(state, "recorder"), 0o700)); err != nil {
 			t.Fatal(err)
 		}
-		got := describe("a", respond(t, Config{StateDir: state}, false), false)
+		got := describeDisk("a", respond(t, Config{StateDir: state}, false))
 		if got.State != pushdapi.NodeOldCopy || !strings.HasSuffix(got.Detail, "delete "+aside+".") {
 			t.Errorf("with %s: %+v", name, got)
 		}
 		if err := os.Remove(aside); err != nil {
 			t.Fatal(err)
 		}
-		if got := describe("a", respond(t, Config{StateDir: state}, false), false); got.State != pushdapi.NodeErased {
+		if got := describeDisk("a", respond(t, Config{StateDir: state}, false)); got.State != pushdapi.NodeErased {
 			t.Errorf("after deleting %s: %+v", name, got)
 		}
 	}
 }
 
-// respond returns the response of a node without an open replica, once it has cleared its memory.
-func respond(t *testing.T, cfg Config, ownsReplica bool) (r *response) {
-	cfg.Node, cfg.Log = "a", slog.New(slog.DiscardHandler)
+// respond returns what a node without an open replica says about its disk.
+func respond(t *testing.T, cfg Config, ownsReplica bool) *response {
+	return newWithoutReplica(t, cfg, ownsReplica).respond(&request{Wiped: new(int64(7))})
+}
+
+func newWithoutReplica(t *testing.T, cfg Config, ownsReplica bool) *Eraser {
+	cfg.Node, cfg.Log, cfg.Record = "a", slog.New(slog.DiscardHandler), newRecord(t)
 	cfg.Replica = func() *engine.Replica { return nil }
 	cfg.Shards = func() []string { return nil }
 	cfg.OwnsReplica = func() bool { return ownsReplica }
-	cfg.Forget = func(context.Context, string) error { return nil }
-	question, _ := json.Marshal(request{ID: "1", User: []byte("ann"), Deleted: true, Entries: map[string]uint64{"": 7}})
+	cfg.Forget = func(context.Context, []string) error { return nil }
+	return New(cfg)
+}
+
+func TestErasureByTheLastReleaseIsRecorded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		e := New(cfg)
-		e.Answer(Question + string(question))
+		const question = Question + `{"id":"1","user":"YW5u","deleted":true,"entries":{"":7}}`
+		e := newWithoutReplica(t, Config{}, false)
+		e.Answer(question)
 		synctest.Wait()
-		if err := json.Unmarshal(e.Answer(Question+string(question)), &r); err != nil {
-			t.Fatal(err)
+		var r response
+		if err := json.Unmarshal(e.Answer(question), &r); err != nil || !r.Done || e.Record.ErasedAt("ann") == 0 {
+			t.Errorf("%+v, %v", r, err)
 		}
 	})
-	return r
 }
