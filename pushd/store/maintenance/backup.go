@@ -62,6 +62,9 @@ func (op *Operator) Backup(ctx context.Context, w io.Writer) error {
 				if s.name == streams.Jobs && reminder.OwnsKey(name) {
 					return nil // see noteReminder
 				}
+				if s.name == streams.Follows && op.endsErasedFollows(name, data) {
+					return nil
+				}
 				return out.Write(&storebackup.Record{Kind: s.kind, Name: name, Data: data})
 			})
 		}

@@ -87,6 +87,11 @@ func (op *Operator) endFollows(ctx context.Context, users []string) (follows int
 	return follows, writes.Wait()
 }
 
+// endsErasedFollows reports whether a record of follows is that of unfollowAll. It names the user until the next sweep.
+func (op *Operator) endsErasedFollows(user string, data []byte) bool {
+	return op.config.Deletions.ErasedAt(user) > 0 && countFollows(data) == 0
+}
+
 func countFollows(data []byte) int {
 	var record streams.FollowsRecord
 	_ = json.Unmarshal(data, &record) // a damaged record has no follows

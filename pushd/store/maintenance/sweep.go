@@ -233,7 +233,7 @@ func (s *sweep) sweepSide(ctx context.Context, stream, prefix string) error {
 			gone, err = s.leaveJob(ctx, strings.TrimPrefix(r.Subject, prefix), r.Data, erased)
 		case stream == streams.Follows && countFollows(r.Data) > 0 && erased(users[0]):
 			err = s.op.unfollowAll(ctx, users[0])
-		case erased(users[0]) || stream == streams.Follows && countFollows(r.Data) == 0 && s.record.ErasedAt(users[0]) > 0:
+		case erased(users[0]) || stream == streams.Follows && s.op.endsErasedFollows(users[0], r.Data):
 			stale = append(stale, r.Seq)
 		default:
 			gone = false
