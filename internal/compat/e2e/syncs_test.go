@@ -39,7 +39,7 @@ func TestStoreSyncsByDefaultAndSharesItsSyncs(t *testing.T) {
 	t.Parallel()
 	needStrace(t)
 	const single, together = 50, 2000
-	n := testprogram.Start(t, bin, "", "--inbox", "1")
+	n := testprogram.Start(t, bin, "", "--inbox", "1", "--knob", "inbox.timeout=30s") // strace slows the node down
 	n.Store(`"user":"ann"`, "opens", "1")
 	syncs := countSyncs(t, n, func() {
 		for i := range single {
