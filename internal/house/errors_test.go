@@ -87,8 +87,8 @@ func TestErrorReference(t *testing.T) {
 }
 
 var (
-	// codeLine matches "| status | `code`, `code` | cause |"; the status may also be second or absent.
-	codeLine = regexp.MustCompile("(?m)^\\| (?:([0-9, ]+) \\| )?(`[^|]+`) \\| (?:(critical|warning|by share) \\| )?(.+) \\|$")
+	// codeLine matches "| status | `code` | cause |"; the status may also be second or absent.
+	codeLine = regexp.MustCompile("(?m)^\\| (?:([0-9, ]+) \\| )?`([^|`]+)` \\| (?:(critical|warning|by share) \\| )?(.+) \\|$")
 	pageLink = regexp.MustCompile(`\[([^\]]+)\]\([^)]+\)`)
 )
 
@@ -102,9 +102,7 @@ func (c codeTable) rows(t *testing.T, root string) (rows []codeRow) {
 	section, _, _ = strings.Cut(section, "\n## ")
 	link := "../" + c.page + "#" + strings.ToLower(strings.ReplaceAll(c.heading, " ", "-"))
 	for _, m := range codeLine.FindAllStringSubmatch(section, -1) {
-		for code := range strings.SplitSeq(m[2], ", ") {
-			rows = append(rows, codeRow{strings.Trim(code, "`"), c.kind, link, m[1] + m[3], pageLink.ReplaceAllString(m[4], "$1")})
-		}
+		rows = append(rows, codeRow{m[2], c.kind, link, m[1] + m[3], pageLink.ReplaceAllString(m[4], "$1")})
 	}
 	if len(rows) == 0 {
 		t.Fatalf("docs/%s has no table of codes under %q", c.page, c.heading)
