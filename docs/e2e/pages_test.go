@@ -127,6 +127,7 @@ var assumptions = map[string]assumed{
 var notRun = map[string]string{
 	"make run":                "builds the programs; the other blocks run against the same kind of node",
 	"pushctl invite --shadow": "needs a fleet and a further host; pushd/cluster/e2e sets up a shadow this way",
+	"go install":              "installs into the Go workspace; make build compiles the same packages",
 	"make package":            "installs into the system; systemd/e2e does that in a container",
 	"make image  ":            "needs podman and the image; systemd/e2e runs the image",
 	"make image chart":        "needs a registry and a cluster; scripts/bench/kubernetes.sh installs the chart",
