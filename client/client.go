@@ -204,7 +204,7 @@ func (c *Client) Run(ctx context.Context) error {
 	return err
 }
 
-// Up sends data, as JSON, to the back end (pushd --events-url), and returns when the node has it. It fails
+// Up sends data, as JSON, to the back end (pushfleetd --events-url), and returns when the node has it. It fails
 // at once while there is no connection. If ctx or the connection ends before the answer, nobody knows.
 func (c *Client) Up(ctx context.Context, data any) error {
 	return c.call(ctx, command{Type: "up"}, data)

@@ -71,7 +71,7 @@ func (e *Error) Error() string { return e.Code + ": " + e.Message }
 
 // Options of a Publisher. The zero value is good for a node's private listener.
 type Options struct {
-	// Token gets the token for an address of pushd --api. It is asked before each request.
+	// Token gets the token for an address of pushfleetd --api. It is asked before each request.
 	Token func(context.Context) (string, error)
 	// Transport is nil for http.DefaultTransport.
 	Transport http.RoundTripper

@@ -73,7 +73,7 @@ func (x *terminal) knobsPage() string {
 	if err := json.Unmarshal([]byte(x.output("pushctl knob list --local --node 127.0.0.1:7401 --keeper 127.0.0.1:7410 -o json")), &knobs); err != nil || len(knobs) == 0 {
 		x.t.Fatalf("%d knobs: %v", len(knobs), err)
 	}
-	page := "# Knobs\n\nChange these settings with [`pushctl knob set`](../guides/knobs.md), or give a start value with `pushd --knob`.\n" +
+	page := "# Knobs\n\nChange these settings with [`pushctl knob set`](../guides/knobs.md), or give a start value with `pushfleetd --knob`.\n" +
 		"Each [application](../guides/config.md#webhooks-and-applications) has its own `app.NAME.*` knobs.\n\n" +
 		"| Knob | Default | Allowed | Takes effect | Risk | Description |\n|---|---|---|---|---|---|\n"
 	var rows []string

@@ -29,7 +29,7 @@ func main() {
 	listen := flag.String("listen", "127.0.0.1:8000", "address of the page")
 	node := flag.String("node", "http://127.0.0.1:7401", "server API of a node")
 	clients := flag.String("clients", "http://127.0.0.1:7400", "client listener of the node")
-	secretFile := flag.String("secret-file", "", "the file of pushd --auth-jwt-hs256-secret-file")
+	secretFile := flag.String("secret-file", "", "the file of pushfleetd --auth-jwt-hs256-secret-file")
 	life := flag.Duration("token-life", 5*time.Minute, "lifetime of a connection's token")
 	flag.Parse()
 	secret, err := os.ReadFile(*secretFile)

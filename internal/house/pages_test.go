@@ -10,8 +10,8 @@ import (
 )
 
 // In bash and zsh, "pushd check-config" runs the shell's builtin.
-func TestProseRunsSubcommandsThroughPushfleetd(t *testing.T) {
-	root, command := findRoot(t), regexp.MustCompile("`pushd [a-z][^`]*`")
+func TestProseRunsPushdAsPushfleetd(t *testing.T) {
+	root, command := findRoot(t), regexp.MustCompile("`pushd [-a-z][^`]*`")
 	forEachPage(t, root, func(path, page string) {
 		for _, found := range command.FindAllString(page, -1) {
 			t.Errorf("%s: write pushfleetd in %s", strings.TrimPrefix(path, root+"/"), found)

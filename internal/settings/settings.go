@@ -5,6 +5,7 @@
 package settings
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -20,6 +21,8 @@ import (
 // Program is what one command line can be told. C is its configuration.
 type Program[C any] struct {
 	Name string // "pushd"; variables begin with PUSHD_
+	// Typed is what a person types to run the program, if that is not Name.
+	Typed string
 	// Verb is a command of the program that has flags of its own, for hints:
 	// "recover" leads to "keeper recover --help". Usually empty.
 	Verb  string
@@ -120,7 +123,7 @@ func (p *Program[C]) hint() string {
 	if p.Verb != "" {
 		return p.Name + " " + p.Verb + " --help"
 	}
-	return p.Name + " --help"
+	return cmp.Or(p.Typed, p.Name) + " --help"
 }
 
 // Layer is a kind of source. A higher one overrides a lower one.

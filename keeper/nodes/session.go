@@ -150,7 +150,7 @@ func (s *session) displaces(old *session) *keeperapi.Error {
 		return nil
 	}
 	return &keeperapi.Error{Code: keeperapi.CodeExists, Node: s.join.ID, Message: "a node named " + s.join.ID + " is connected from " +
-		old.from + "; give each node its own name (pushd --node-name)"}
+		old.from + "; give each node its own name (pushfleetd --node-name)"}
 }
 
 // propose commits the node's join; it asks for the definition of a schema that

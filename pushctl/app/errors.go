@@ -195,7 +195,7 @@ func Next(err error) string {
 	dns, isDNS := errors.AsType[*net.DNSError](err)
 	switch s, _ := errors.AsType[*SilentError](err); {
 	case s.Silent[0].closed():
-		return fmt.Sprintf("  run on its host   ssh %s pushctl …     or start the node with pushd --api\n", hostOf(s.Silent[0].place())) + elsewhere
+		return fmt.Sprintf("  run on its host   ssh %s pushctl …     or start the node with pushfleetd --api\n", hostOf(s.Silent[0].place())) + elsewhere
 	case errors.Is(err, fs.ErrPermission):
 		return "  run as root       sudo pushctl …\n" + elsewhere
 	case errors.Is(err, syscall.ECONNREFUSED), errors.Is(err, syscall.ENOENT):

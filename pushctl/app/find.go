@@ -58,7 +58,7 @@ func (o *Options) everybody() ([]*pushdapi.Client, error) {
 		return nil, err
 	}
 	if len(all) == 0 {
-		return nil, Advise(errors.New("no node is registered with the keepers"), "  register a node   pushd --keeper ADDR …     or query a node: pushctl --node ADDR …")
+		return nil, Advise(errors.New("no node is registered with the keepers"), "  register a node   pushfleetd --keeper ADDR …     or query a node: pushctl --node ADDR …")
 	}
 	var cs []*pushdapi.Client
 	for i := range all {

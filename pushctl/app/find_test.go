@@ -111,7 +111,7 @@ func TestFleetIsFoundThroughKeepers(t *testing.T) {
 	know(old)
 	f("version", ExitFailed, "correct the clock, or renew the certificate")
 	know()
-	f("version", ExitFailed, "no node is registered with the keepers", "pushd --keeper")
+	f("version", ExitFailed, "no node is registered with the keepers", "pushfleetd --keeper")
 	f("--node http://"+strings.TrimPrefix(one, "https://")+" version", ExitFailed, "the server uses TLS: put https://")
 }
 

@@ -13,7 +13,7 @@ import (
 // error.
 func secureCause(err error) string {
 	if h, ok := errors.AsType[x509.HostnameError](err); ok {
-		return fmt.Sprintf("its certificate is for %.200s, not for %s: use a name in the certificate (a node announces its name with pushd --api-advertise), or issue a certificate for this name",
+		return fmt.Sprintf("its certificate is for %.200s, not for %s: use a name in the certificate (a node announces its name with pushfleetd --api-advertise), or issue a certificate for this name",
 			List(CertificateNames(h.Certificate), "and"), h.Host)
 	}
 	if c, ok := errors.AsType[x509.CertificateInvalidError](err); ok && c.Reason == x509.Expired {

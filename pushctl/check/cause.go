@@ -38,7 +38,7 @@ var causes = map[string]struct {
 	"not_accepting":      {advice: "The node does not answer new connections. Check its file descriptor limit, its load and the accept.* knobs in pushctl status."},
 	"node":               {advice: "A node fails this check too, and the address may lead to it. Repair that node first."},
 	"unreliable":         {advice: "Some connections stall while others work. Check for packet loss, or one bad server behind the address."},
-	"cors":               {advice: "Browsers will not accept the response. Add the origin to cors.allow_origins (pushctl config set settings --merge, or pushd --cors-allow-origins), and let proxies forward the CORS headers."},
+	"cors":               {advice: "Browsers will not accept the response. Add the origin to cors.allow_origins (pushctl config set settings --merge, or pushfleetd --cors-allow-origins), and let proxies forward the CORS headers."},
 	"upgrade_stripped":   {advice: `A proxy removes the Upgrade header. Forward "Upgrade" and "Connection" over HTTP/1.1.`},
 	"buffering":          {advice: `A proxy probably buffers the response. In nginx, set "proxy_buffering off" for /connect.`},
 	"idle_closed":        {advice: "A proxy or NAT closes idle connections. Raise its timeout above heartbeat.ws.interval."},

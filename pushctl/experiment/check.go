@@ -157,7 +157,7 @@ func (e *experiment) apart() error {
 	}
 	for _, s := range all[1:] {
 		if st := s.state().last; !st.Shadow {
-			return fmt.Errorf("%s (%s) has %d connections and was not started as a shadow, so mirrored messages could reach real users: use a node started with pushd --shadow", s.node.Addr(), st.Node, st.Connections.Total)
+			return fmt.Errorf("%s (%s) has %d connections and was not started as a shadow, so mirrored messages could reach real users: use a node started with pushfleetd --shadow", s.node.Addr(), st.Node, st.Connections.Total)
 		}
 	}
 	return nil

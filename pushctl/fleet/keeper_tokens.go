@@ -24,7 +24,7 @@ func keeperTokensCommand(e *app.Env) *cli.Command {
 	show := e.OnFleet(0, 0, keeperapi.RoleAdmin, tokensList)
 	return &cli.Command{
 		Name: "tokens", Usage: "manage API tokens", UsageText: "pushctl keeper tokens [list|add|remove]",
-		Description: `A token grants access to the keepers' API and to the nodes' API (pushd --api). Each token has one of four roles. The "publish" role can only send messages through nodes. The "read" role can inspect the fleet. The "operate" role can also change runtime settings, close connections, mirror traffic and publish. The "admin" role can also manage tokens, limits and cluster members, and make emergency changes. Keepers and nodes store only a hash of each token.
+		Description: `A token grants access to the keepers' API and to the nodes' API (pushfleetd --api). Each token has one of four roles. The "publish" role can only send messages through nodes. The "read" role can inspect the fleet. The "operate" role can also change runtime settings, close connections, mirror traffic and publish. The "admin" role can also manage tokens, limits and cluster members, and make emergency changes. Keepers and nodes store only a hash of each token.
 
   pushctl keeper tokens
   pushctl keeper tokens add maria --role operate --for 90d
@@ -33,7 +33,7 @@ func keeperTokensCommand(e *app.Env) *cli.Command {
 		Subcommands: []*cli.Command{
 			{Name: "list", Usage: "list all tokens", UsageText: "pushctl keeper tokens list", Description: "  pushctl keeper tokens list", Action: show},
 			{Name: "add", Usage: "create a token and print its secret once", UsageText: "pushctl keeper tokens add NAME --role ROLE [--for TIME]\npushctl keeper tokens add NAME --role publish [--only CALL] [--users NAME]",
-				Description: `A token with the "publish" role can be restricted to certain API calls. It can also be restricted to certain users and groups, by name or by prefix, and then cannot reach any others. If a node runs without keepers ("--keeper off"), use --to to add the token to that node's token file. The node reads the file given with "pushd --api-tokens-file".
+				Description: `A token with the "publish" role can be restricted to certain API calls. It can also be restricted to certain users and groups, by name or by prefix, and then cannot reach any others. If a node runs without keepers ("--keeper off"), use --to to add the token to that node's token file. The node reads the file given with "pushfleetd --api-tokens-file".
 
   pushctl keeper tokens add maria --role operate --for 90d > token
   pushctl keeper tokens add shop --role publish --users 'shop:*' --groups news
@@ -187,7 +187,7 @@ func tokenNote(t *newToken, now time.Time) []string {
 	}
 	use := "  PUSHCTL_TOKEN=… pushctl …   or   pushctl --token-file FILE …"
 	if t.Role == keeperapi.RolePublish {
-		use = `  curl -H "Authorization: Bearer …" https://NODE/v1/send …     NODE is the pushd --api address`
+		use = `  curl -H "Authorization: Bearer …" https://NODE/v1/send …     NODE is the pushfleetd --api address`
 	}
 	return []string{"token " + table.Safe(t.Name) + ", " + string(t.Role) + ", valid " + good + ". It is shown only once. Usage:", use}
 }

@@ -26,7 +26,7 @@ func Tee(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "tee", Category: "experiment", Usage: "try out changes by mirroring live traffic to a test node",
 		UsageText: "pushctl tee run|capacity|start|stop|status|record|replay|inspect|report",
-		Description: `A tee is a traffic mirror. It selects a share of a production node's users and copies everything that their connections send and receive to a shadow node. A shadow node is a test node without real clients, set up with "pushctl invite --shadow" or started with "pushd --shadow". The production node never waits for the shadow node.
+		Description: `A tee is a traffic mirror. It selects a share of a production node's users and copies everything that their connections send and receive to a shadow node. A shadow node is a test node without real clients, set up with "pushctl invite --shadow" or started with "pushfleetd --shadow". The production node never waits for the shadow node.
 
   pushctl tee run --from gw-1 --set queue.messages_max=64
   pushctl tee capacity --from gw-1 --to gw-shadow

@@ -154,7 +154,7 @@ export interface Connection {
   /** Joins a group like `bind`, with handlers of its own. Any number of subscriptions can share a group. */
   readonly subscribe: (group: string, options: SubscriptionOptions) => Subscription;
   /**
-   * Sends something to the back end (`pushd --events-url`). Resolves when the node has it. Rejects when
+   * Sends something to the back end (`pushfleetd --events-url`). Resolves when the node has it. Rejects when
    * there is no open WebSocket, the node refuses it, or the line ends before its answer: then nobody knows.
    */
   readonly up: (data: unknown) => Promise<void>;

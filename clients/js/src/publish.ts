@@ -47,7 +47,7 @@ export interface Result {
 }
 
 export interface Options {
-  /** For the address of `pushd --api`; the private listener needs none. */
+  /** For the address of `pushfleetd --api`; the private listener needs none. */
   token?: string | (() => string | Promise<string>);
   fetch?: typeof fetch;
 }

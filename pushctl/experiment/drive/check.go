@@ -32,7 +32,7 @@ func (d *Driver) check() error {
 		}
 	}
 	if !s.Shadow {
-		return fmt.Errorf("%s was not started with --shadow, so mirrored messages could reach real users, their stored messages and the back end; start a node with pushd --shadow and use it as the shadow", s.Node)
+		return fmt.Errorf("%s was not started with --shadow, so mirrored messages could reach real users, their stored messages and the back end; start a node with pushfleetd --shadow and use it as the shadow", s.Node)
 	}
 	d.readBuffers(ctx)
 	d.target, d.secure, err = clientAddr(s, d.opts.Shadow.Addr(), d.opts.Clients)

@@ -15,7 +15,7 @@ import (
 
 const (
 	loopsMax     = 256 // push.LoopMax + 1, the loop part of a handle
-	publicAdvice = "set --auth jwt with a key (pushd --help), or listen on 127.0.0.1 without a proxy"
+	publicAdvice = "set --auth jwt with a key (pushfleetd --help), or listen on 127.0.0.1 without a proxy"
 )
 
 // Check returns everything that is wrong with the configuration. It reads the

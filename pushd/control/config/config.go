@@ -171,7 +171,7 @@ func Command(args []string, w settings.World, knobs *knob.Registry) (cfg Config,
 
 func program() *settings.Program[Config] {
 	return &settings.Program[Config]{
-		Name: "pushd", Usage: "pushd [check-config|sample-config|version] [flags]", Head: helpHead, Tail: helpTail, File: FileDefault,
+		Name: "pushd", Typed: "pushfleetd", Usage: "pushfleetd [check-config|sample-config|version] [flags]", Head: helpHead, Tail: helpTail, File: FileDefault,
 		Default: Default,
 		Sources: func(c *Config) settings.Sources { return c.Sources },
 		Unknown: func(c *Config) *[]string { return &c.UnknownVariables },

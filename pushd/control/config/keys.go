@@ -118,10 +118,12 @@ func keeperKeys() []key {
 
 const helpHead = `pushd: push gateway for WebSocket, server-sent events, streams and long poll
 
-usage: pushd [flags]               serve until SIGTERM or ctrl-C
-       pushd check-config [flags]  validate and print the configuration
-       pushd sample-config [env]   print a sample file or environment
-       pushd version
+usage: pushfleetd [flags]               serve until SIGTERM or ctrl-C
+       pushfleetd check-config [flags]  validate and print the configuration
+       pushfleetd sample-config [env]   print a sample file or environment
+       pushfleetd version
+
+The program is also installed as pushd, which is a builtin of bash and zsh.
 `
 
 const helpTail = `
@@ -141,6 +143,6 @@ override the environment, and the environment overrides the file.
 
 example
   openssl rand -hex 32 > secret
-  pushd --listen :7400 --auth jwt --auth-jwt-hs256-secret-file secret \
-        --knob queue.messages_max=1024
+  pushfleetd --listen :7400 --auth jwt --auth-jwt-hs256-secret-file secret \
+             --knob queue.messages_max=1024
 `

@@ -134,7 +134,7 @@ func TestProblemsAreFoundAndSaidWell(t *testing.T) {
 		}
 	}
 	f("--lisetn 127.0.0.1:1", "there is no flag --lisetn; did you mean --listen?")
-	f("--qqq", "pushd --help")
+	f("--qqq", "pushfleetd --help")
 	f("chekc-config", `"chekc-config" is not a flag`)
 	f("--config /typo.toml", `there is no key "auth.jwt.audiense"; did you mean auth.jwt.audience?`, "/typo.toml:4")
 	f("--config /auth.toml", "did you mean auth.mode?", "/auth.toml:1")

@@ -32,10 +32,10 @@ func (h *Handshakes) useCookie(r *wire.Request) *wire.HTTPError {
 func whyForeign(r *wire.Request) string {
 	switch {
 	case r.Origin != "":
-		return fmt.Sprintf("the origin %.100q is not allowed: list it in pushd --cors-allow-origins, where * does not count for cookies", r.Origin)
+		return fmt.Sprintf("the origin %.100q is not allowed: list it in pushfleetd --cors-allow-origins, where * does not count for cookies", r.Origin)
 	case len(r.PageOrigins()) > 0:
-		return fmt.Sprintf("the Host header %.100q is not the host of an origin in pushd --cors-allow-origins: "+
+		return fmt.Sprintf("the Host header %.100q is not the host of an origin in pushfleetd --cors-allow-origins: "+
 			"have the proxy pass on the page's Host (nginx: proxy_set_header Host $http_host), or list the page's origin", r.Host)
 	}
-	return "the request has neither Origin nor Sec-Fetch-Site: same-origin: serve the page over HTTPS, or send an Origin that pushd --cors-allow-origins lists"
+	return "the request has neither Origin nor Sec-Fetch-Site: same-origin: serve the page over HTTPS, or send an Origin that pushfleetd --cors-allow-origins lists"
 }

@@ -365,7 +365,7 @@ func passes(e *wire.HTTPError) bool {
 // foreignPage answers any page that a visitor of this machine has opened: without
 // tokens it could read what every user is sent.
 var foreignPage = &wire.HTTPError{Status: http.StatusForbidden, Code: "cross_origin",
-	Message: "a web page of another origin is connecting without a token: allow its origin (pushd --cors-allow-origins), or require tokens (--auth jwt)"}
+	Message: "a web page of another origin is connecting without a token: allow its origin (pushfleetd --cors-allow-origins), or require tokens (--auth jwt)"}
 
 // shadowOnly answers a client of its own on a node that is a shadow. What a
 // shadow is sent was sent by another node already, so it must reach nobody.
