@@ -43,7 +43,7 @@ type Knobs struct {
 func NewKnobs(r *knob.Registry) Knobs {
 	return Knobs{
 		Max: r.Int(knob.Spec{Name: "orders.max", Unit: "orders", Risk: knob.Low,
-			Help: "Maximum number of bans, removals and additions to groups that a node records for each application. Logouts and changes of rights have a separate limit of the same size, and so do deletions. Each takes about 150 bytes. Further ones are refused, but a ban, logout or removal still applies to open connections."},
+			Help: "Maximum number of bans, removals and additions to groups that a node records for each application. Logouts and changes of rights have a separate limit of the same size, and so do deletions. Each takes about 165 bytes. Further ones are refused, but a ban, logout or removal still applies to open connections."},
 			1_000_000, 0, 10_000_000),
 		TTL: r.Duration(knob.Spec{Name: "orders.ttl", Risk: knob.Low,
 			Help: "When the back end adds a user to a group, the user's new connections join it for this long. When the back end removes a user, only a later token that names the group admits them for this long; afterwards, any later token that allows the group does. A value of 0 applies additions to open connections only."},
