@@ -20,7 +20,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
-	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
 )
 
 // succeeds repeats pushctl until it succeeds, and returns its output.
