@@ -12,8 +12,8 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
-// noteAdmissions adds a user's admissions in the backup to those in the store. Where both have a group, the store's
-// entry stays, because it may be a removal.
+// noteAdmissions adds a user's admissions in the backup to those in the store. Where both have a group, the backup's
+// earlier admission counts, because a store that began empty has admitted the user anew. A removal in the store stays.
 func (r *restore) noteAdmissions(rec *storebackup.Record) {
 	merged := admissions.Parse(r.admissions[rec.Name])
 	if merged.Groups == nil {
@@ -21,7 +21,9 @@ func (r *restore) noteAdmissions(rec *storebackup.Record) {
 	}
 	restored := storeloss.Restore{Start: r.start, End: r.end(), Origins: r.fromFile}
 	for group, entry := range admissions.Parse(rec.Data).Groups {
-		if _, known := merged.Groups[group]; !known && len(merged.Groups) < admissions.GroupsMax {
+		current, known := merged.Groups[group]
+		if known && current.Removed == 0 && !entry.Ended || !known && len(merged.Groups) < admissions.GroupsMax {
+			entry.Used = max(entry.Used, current.Used)
 			entry.Since = restored.FollowStart(entry.Since)
 			entry.Removed = min(entry.Removed, entry.Since)
 			merged.Groups[group] = entry
