@@ -46,7 +46,9 @@ export class Pushd {
     const dir = mkdtempSync(join(tmpdir(), "pushd-"));
     writeFileSync(join(dir, "secret"), secret);
     const node = new Pushd([...flags.includes("--listen") ? [] : ["--listen", "127.0.0.1:0"], "--private", "127.0.0.1:0", "--admin-socket", join(dir, "admin.sock"), "--state-dir", dir,
-      "--log-format", "json", ...flags.some(flag => flag.startsWith("--keeper")) ? [] : ["--keeper", "off"], "--knob", "drain.window=0s", ...flags.map(flag => flag.replace("SECRET", join(dir, "secret")))]);
+      "--log-format", "json", ...flags.some(flag => flag.startsWith("--keeper")) ? [] : ["--keeper", "off"], "--knob", "drain.window=0s",
+      ...flags.some(flag => flag.startsWith("groups.open")) ? [] : ["--knob", "groups.open=on"], // most tests are not about rights
+      ...flags.map(flag => flag.replace("SECRET", join(dir, "secret")))]);
     const kill = (): void => { void node.stop("SIGKILL"); };
     process.once("exit", kill);
     t.after(async () => {

@@ -10,7 +10,7 @@ import { needsNode, Pushd, secret, sign, until } from "./pushd.js";
 const flags = ["--inbox", "1", "--auth", "jwt", "--auth-jwt-hs256-secret-file", "SECRET", "--knob", "groups.history=room:*"];
 const into = (seen: unknown[]): SubscriptionOptions => ({ onMessage: m => seen.push(m.data), onGap: gap => seen.push(gap.reason) });
 
-test("an early position replays a group for a member, but not for a guest", needsNode, async t => {
+test("an early position replays only a group with history, and only for a member", needsNode, async t => {
   const node = await Pushd.start(t, ...flags, "--knob", "groups.public=news", "--knob", "replay.ttl=0s");
   const store = (group: string, data: string): Promise<Record<string, unknown>> => node.api("POST", "send", { group, class: "stored", data });
   const before = Number((await store("other", "old"))["seq"]);
@@ -31,11 +31,11 @@ test("an early position replays a group for a member, but not for a guest", need
     await until("the live message", () => seen.includes("new"));
     assert.deepEqual(seen, want, group);
   };
-  await f("token=" + sign("ann", 600), "chat", `${before}`, ["old", "new"]);
-  await f("token=" + sign("ben", 600), "came", `0-${before}`, ["old", "new"]);
+  await f("token=" + sign("ann", 600), "chat", `${before}`, ["gap", "new"]);
+  await f("token=" + sign("ben", 600), "came", `0-${before}`, ["gap", "new"]);
   await f("guest=1", "news", `${before}`, ["gap", "new"]);
   await f("token=" + sign("cy", 600), "room:1", `${before}`, ["old", "new"]);
-  await f("token=" + sign("di", 600, { groups: ["team"] }), "team", `${before}`, ["old", "new"]);
+  await f("token=" + sign("di", 600, { groups: ["team"] }), "team", `${before}`, ["gap", "new"]);
 });
 
 test("returning clients", { ...needsNode, concurrency: true }, async t => {

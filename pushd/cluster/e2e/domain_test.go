@@ -59,12 +59,6 @@ func (j *joined) file(path, text string) string {
 	return path
 }
 
-func (j *joined) domains() (all []keeperapi.DomainStatus) {
-	out, _ := j.try("", "domain", "list", "-o", "json")
-	_ = json.Unmarshal([]byte(out), &all) // callers wait for the list that they expect
-	return all
-}
-
 // TestDomainCanBeGivenUp founds a fleet with a mistyped name, returns to plain HTTP, and starts again.
 func TestDomainCanBeGivenUp(t *testing.T) {
 	j := newJoined(t, nil)

@@ -71,7 +71,7 @@ func presenceRoom(t testing.TB, members int) map[string]time.Duration {
 	var reading sync.WaitGroup
 	t.Cleanup(reading.Wait)
 	open := func(user, node int) {
-		token := f.sign(claims{"sub": userName(user), "member_info": claims{"name": fmt.Sprint("User ", user)}})
+		token := f.sign(claims{"sub": userName(user), "binds": []string{"room:1"}, "member_info": claims{"name": fmt.Sprint("User ", user)}})
 		s, err := dialSocket(f.nodes[node].addr, "subscribe=room:1&members=room:1&token="+token)
 		if err != nil {
 			t.Fatal(err)

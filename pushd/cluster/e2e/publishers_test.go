@@ -68,6 +68,9 @@ func (p *publisher) draw() (to address, class push.Class) {
 		}
 		to.users = distinct(to.users)
 	case p.rand.IntN(p.users) < 3 && !p.h.noBroadcasts.Load(): // each costs as much as there are clients
+		if class == push.ClassStored { // a broadcast cannot be stored
+			class = push.ClassNormal
+		}
 	default:
 		to.users = []int{p.user()}
 	}

@@ -214,13 +214,14 @@ func (c *crowd) settle(t testing.TB, p *publisher) {
 			}
 		}
 	}
-	for _, class := range []push.Class{push.ClassNormal, push.ClassStored} {
-		for _, to := range []address{{}, {users: everybody(c.h)}} {
-			n, r := p.send(to, class)
-			t.Logf("the last message to all: %+v", r)
-			await(n)
-		}
+	toAll := func(to address, class push.Class) {
+		n, r := p.send(to, class)
+		t.Logf("the last message to all: %+v", r)
+		await(n)
 	}
+	toAll(address{}, push.ClassNormal)
+	toAll(address{users: everybody(c.h)}, push.ClassNormal)
+	toAll(address{users: everybody(c.h)}, push.ClassStored)
 	var last []int // the messages of groups have orders of their own
 	for group := range c.h.clients[len(c.h.clients)-1].group {
 		for _, class := range []push.Class{push.ClassNormal, push.ClassStored} {
