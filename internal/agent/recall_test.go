@@ -135,6 +135,31 @@ func TestCrashOnProbationComesBackOnTheOneBefore(t *testing.T) {
 	})
 }
 
+func TestCrashGivesNoAccessBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := fresh(t)
+		start := func() *knob.Bool {
+			n.start(true)
+			open := n.registry.Bool(knob.Spec{Name: "groups.open", Access: true}, true)
+			n.tick(time.Now()) // finds the new knob
+			return open
+		}
+		start()
+		closed := knobs{"groups.open": fleet(7, "off"), ping: fleet(7, "5s")}
+		n.full(7, closed)
+		n.pass(3 * time.Second)
+		n.die()
+
+		open := start()
+		defer n.end()
+		n.full(7, closed)
+		n.holds(ping, "20s config")
+		if open.Get() {
+			t.Error("the crash has opened the groups again")
+		}
+	})
+}
+
 func TestCrashTakesBackOnlyWhatIsYoung(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := fresh(t).start(true)

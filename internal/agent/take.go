@@ -23,7 +23,7 @@ func (a *Agent) take(next book, now time.Time) {
 	unreleased := maps.Clone(next.orphans)
 	next.releaseOrphans()
 	for name, t := range taken {
-		if it := next.items[name]; a.seen[name] != t.text && a.cfg.Dir != "" {
+		if it := next.items[name]; a.seen[name] != t.text && a.cfg.Dir != "" && !a.cfg.Registry.DecidesAccess(name) {
 			it.young = now
 			next.items[name] = it
 		}

@@ -23,6 +23,9 @@ type Spec struct {
 	Help string
 	Risk Risk
 	Acts Acts
+	// Access marks a knob that decides who may connect, or what they may read. A crash soon after a change never
+	// reverts it, because that could give back a right that the operator has taken away.
+	Access bool
 }
 
 // Risk says how careful an operator should be.

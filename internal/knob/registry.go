@@ -100,6 +100,14 @@ func (r *Registry) OnChange(name string, f func(State)) {
 }
 
 // find needs r.mu.
+// DecidesAccess returns Spec.Access of a knob.
+func (r *Registry) DecidesAccess(name string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	k := r.knobs[name]
+	return k != nil && k.spec.Access
+}
+
 func (r *Registry) find(name string) (*declared, error) {
 	if k := r.knobs[name]; k != nil {
 		return k, nil

@@ -96,7 +96,7 @@ func New(c Config) *Items {
 
 func declare[T any](i *Items, name string, parse func([]byte) (T, error)) *knob.Document[T] {
 	item, _ := configitem.Find(name) // name is a constant of that package
-	spec := knob.Spec{Name: item.Knob(), Risk: knob.High, Help: "The document with the " + item.Help + "; see pushctl config."}
+	spec := knob.Spec{Name: item.Knob(), Access: true, Risk: knob.High, Help: "The document with the " + item.Help + "; see pushctl config."}
 	return knob.NewDocument(i.c.Registry, spec, func(id string) (parsed T, err error) {
 		content, err := i.Disk.read(id)
 		if err == nil && name != configitem.TokenSecret { // whose parser also needs the original bytes
