@@ -61,6 +61,10 @@ func visit(t *testing.T, n *testnode.Node, c claims) *visitor {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { conn.Close() })
+	return newVisitor(t, conn, early)
+}
+
+func newVisitor(t *testing.T, conn net.Conn, early *bufio.Reader) *visitor {
 	if early == nil {
 		early = bufio.NewReader(conn)
 	}

@@ -66,11 +66,9 @@ func (r *Record) Check(user string, login push.Login, issued int64) (err error) 
 			logout, _ = search(entries, user, Logout(user, login).Subject)
 		}
 		ban, _ := search(entries, user, "")
-		tokens, ok := search(entries, user, tokensSubject)
-		if !ok { // such an entry is later than the erasure, and may lift its effect on tokens
-			tokens, _ = searchErasure(entries, user)
-		}
-		err = cmp.Or(logout.Refuses(login, issued), ban.Refuses(login, issued), tokens.Refuses(login, issued))
+		tokens, _ := search(entries, user, tokensSubject)
+		erasure, _ := searchErasure(entries, user)
+		err = cmp.Or(logout.Refuses(login, issued), ban.Refuses(login, issued), tokens.Refuses(login, issued), erasure.Refuses(login, issued))
 	})
 	return err
 }

@@ -45,10 +45,10 @@ func NewKnobs(r *knob.Registry) Knobs {
 		Max: r.Int(knob.Spec{Name: "orders.max", Unit: "orders", Risk: knob.Low,
 			Help: "Maximum number of bans, removals and additions to groups that a node records for each application. Logouts and changes of rights have a separate limit of the same size, and so do deletions. Each takes about 165 bytes. Further ones are refused, but a ban, logout or removal still applies to open connections."},
 			1_000_000, 0, 10_000_000),
-		TTL: r.Duration(knob.Spec{Name: "orders.ttl", Risk: knob.Low,
+		TTL: r.Duration(knob.Spec{Name: "orders.ttl", Access: true, Risk: knob.Low,
 			Help: "When the back end adds a user to a group, the user's new connections join it for this long. When the back end removes a user, only a later token that names the group admits them for this long; afterwards, any later token that allows the group does. A value of 0 applies additions to open connections only."},
 			time.Hour, 0, 7*24*time.Hour),
-		LifetimeMax: r.Duration(knob.Spec{Name: "tokens.lifetime_max", Risk: knob.High, Acts: knob.NewConns,
+		LifetimeMax: r.Duration(knob.Spec{Name: "tokens.lifetime_max", Access: true, Risk: knob.High, Acts: knob.NewConns,
 			Help: `How long after its "iat" a client token is accepted. A token without "iat" is refused if its "exp" is further ahead than this. Revocations are kept for the same time, so raising the value admits long-lived tokens again whose revocation has been forgotten.`},
 			30*24*time.Hour, time.Minute, 10*365*24*time.Hour),
 	}
@@ -89,6 +89,8 @@ type part struct {
 	mu      sync.RWMutex
 	buckets map[uint64][]Entry // by a hash of the user; sorted by compareSubjects
 	digest  uint64             // the XOR of the entries' hashes
+
+	readmitted map[removal]time.Time // see Record.Readmitted; only for entries in buckets
 }
 
 // Open reads the record's file, which need not exist. It fails if the file cannot be read or has a later format.
@@ -193,6 +195,7 @@ func (r *Record) account(p *part, e *Entry, n int64) {
 	r.count.Add(n)
 	r.quotas[e.quota].used += n
 	p.digest ^= e.hash()
+	delete(p.readmitted, removal{e.User, e.Subject, e.Stamp})
 }
 
 // drop removes entries from a bucket. The caller holds r.mu and p.mu.

@@ -73,7 +73,7 @@ func TestEarlierTokensStayRefused(t *testing.T) {
 		give(t, r, Ban("banned").Lift(), 0)
 		give(t, r, Tokens("erased").Lift(), 0)
 		f("banned", 0, nil, nil)
-		f("erased", 0, nil, nil)
+		f("erased", 0, ErrRevoked, nil) // an erasure cannot be lifted
 
 		time.Sleep(31 * 24 * time.Hour) // no token from before the entries is accepted any more
 		if r.Sweep(); r.Any() {

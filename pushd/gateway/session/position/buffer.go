@@ -120,13 +120,16 @@ func (t *Tracker) dropDeleted(msg slab.Ref) bool {
 	if record.Latest() == 0 {
 		return false
 	}
-	meta := t.node.Messages.Meta(msg)
-	age := time.Duration(t.node.Clock.Now()-meta.At) + meta.Transit.Duration()
-	deleted := record.HidesTail(t.node.Messages.Tail(msg), time.Now().Add(-age).UnixMilli())
+	deleted := record.HidesTail(t.node.Messages.Tail(msg), t.publishedAt(msg).UnixMilli())
 	if deleted {
 		t.queues.Bin().Release(msg)
 	}
 	return deleted
+}
+
+func (t *Tracker) publishedAt(msg slab.Ref) time.Time {
+	meta := t.node.Messages.Meta(msg)
+	return time.Now().Add(-time.Duration(t.node.Clock.Now()-meta.At) - meta.Transit.Duration())
 }
 
 func (t *Tracker) continueReplay(slot uint32, c *conn.Conn) {

@@ -2,6 +2,7 @@ package position
 
 import (
 	"slices"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
@@ -59,6 +60,7 @@ type groupReplay struct {
 	searches bool // the other gateways are being asked
 	placed   bool // place is the client's; until then it is where the connection joined
 	place    grouplog.Place
+	since    time.Time // the readmission of a user who had been removed; earlier messages are not replayed
 
 	implicit     bool // the client has not subscribed; see all_positions.go
 	hadGap       bool // the connection has had a gap that covers the time before the login
@@ -93,6 +95,7 @@ func (g *GroupLogs) start(slot uint32, c *conn.Conn, r *groupReplay, position st
 	if r.name == grouplog.Broadcasts || g.tracker.groups.Origin(r.group, c.Groups) != 0 {
 		r.log = g.node.Router.Logs.Open(r.name)
 		r.reason = "replay"
+		r.since = g.readmitted(slot, r.name)
 	}
 	r.want, _ = grouplog.ParsePosition(position) // a damaged one is not found
 	r.resumes = position != ""
@@ -119,8 +122,33 @@ func (g *GroupLogs) start(slot uint32, c *conn.Conn, r *groupReplay, position st
 	r.log.Search(want, func() { g.loop.Call(func() { g.searched(h, r) }) })
 }
 
+// readmitted returns the latest time at which a user of a connection has come back to a group after a removal.
+func (g *GroupLogs) readmitted(slot uint32, group string) (latest time.Time) {
+	record := g.node.Router.Revocations
+	if !record.Any() {
+		return latest
+	}
+	for _, user := range g.conns.Users(slot) {
+		if at := record.Readmitted(user, group); at.After(latest) {
+			latest = at
+		}
+	}
+	return latest
+}
+
+// precedesReadmission reports whether a replay from a place would begin while the user was removed.
+func (g *GroupLogs) precedesReadmission(r *groupReplay, place grouplog.Place) (early bool) {
+	if !r.since.IsZero() {
+		r.log.Read(&place, func(first slab.Ref) bool {
+			early = g.tracker.publishedAt(first).Before(r.since)
+			return false
+		})
+	}
+	return early
+}
+
 func (g *GroupLogs) find(h push.Handle, r *groupReplay) bool {
-	if place, ok := r.log.Find(r.want); ok {
+	if place, ok := r.log.Find(r.want); ok && !g.precedesReadmission(r, place) {
 		r.place = place
 		r.placed = true
 		r.log.NoteResumed(h, place)
