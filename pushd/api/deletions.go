@@ -124,6 +124,8 @@ func checkDeletion(g *access.Grant, d *pushdapi.Deletion) error {
 		return message.BadField(`give the id or the seq of one message of a user or group, or "all":true`)
 	case len(d.ID) > push.IDMax:
 		return message.BadField("an id has at most %d bytes", push.IDMax)
+	case push.LooksLikePattern(d.ID):
+		return message.BadField("the id %.60q looks like a pattern, but only one message can be named: give its whole id, or its seq", d.ID)
 	}
 	if err := checkName("the name or prefix", d.User+d.Group+d.Prefix); err != nil {
 		return err

@@ -62,6 +62,8 @@ func TestBar(t *testing.T) {
 		}
 	}
 	f("", 200, `{"kicked":1}`, false)
+	f("?bar=", 400, `{"code":"bad_field"`, false)
+	f("?ban=1h", 400, `{"code":"bad_field"`, false)
 	f("?bar=8d", 400, `{"code":"bad_field"`, false)
 	f("?bar=200h", 400, `{"code":"bad_field"`, false)
 	f("?bar=10m", 200, `{"kicked":1}`, true)

@@ -2,6 +2,7 @@ package api
 
 import (
 	"cmp"
+	"fmt"
 	"net/http"
 	"slices"
 	"strconv"
@@ -136,6 +137,10 @@ func (p *Server) recordUnfollow(user, group string) error {
 func (p *Server) serveEndLogin(w http.ResponseWriter, r *http.Request, n names) {
 	if r.URL.Query().Get("bar") == "" {
 		refuse(w, http.StatusBadRequest, "bad_field", "bar is missing: give the lifetime of the login's tokens, as in ?bar=1h")
+		return
+	}
+	if push.LooksLikePattern(n.id) {
+		refuse(w, http.StatusBadRequest, "bad_field", fmt.Sprintf("%.60q %s", n.id, push.NoPattern))
 		return
 	}
 	p.serveBan(w, r, "logout", revocation.Logout(n.user, push.LoginOf(n.id)), loginBanMargin)

@@ -55,9 +55,12 @@ func (p *Server) routes() []route {
 		{"GET", "/v1/users/{user}/history", keeperapi.CallUsers, p.serveEvents},
 		{"GET", "/v1/users/{user}/messages", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, n names) { p.serveHistory(w, r, n.user, false) }},
 		{"DELETE", "/v1/users/{user}/sessions", keeperapi.CallKick, func(w http.ResponseWriter, r *http.Request, n names) {
-			if r.URL.Query().Get("bar") != "" {
+			switch {
+			case r.URL.Query().Has("bar"):
 				p.serveBan(w, r, "ban", revocation.Ban(n.user), 0)
-			} else {
+			case !isFromNode(r) && (r.URL.RawQuery != "" || r.ContentLength > 0): // a mistyped ban must not pass for a kick
+				refuse(w, http.StatusBadRequest, "bad_field", "this call takes no body, and only the parameter bar, as in ?bar=1h")
+			default:
 				p.serveKick(w, r, n.user)
 			}
 		}},
