@@ -256,7 +256,10 @@ func groupGap(reason string, groups ...*group) frame {
 func (c *Client) join(l *line, g *group) {
 	logins := l.logins.Load()
 	answer, ok := c.bind(l, g)
-	if ok && answer.Code == "forbidden" {
+	c.mu.Lock()
+	asked := !g.known || g.removed // by the application; the client never returns after a removal by itself
+	c.mu.Unlock()
+	if ok && (answer.Code == "forbidden" || answer.Reason == "removed" && asked) {
 		c.update(func() { g.missed = g.missed || g.known })
 		if c.refresh(l, logins) {
 			answer, ok = c.bind(l, g)

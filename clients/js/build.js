@@ -20,7 +20,7 @@ const internal = [
 ];
 
 // Names of two frequent letters compress better than those of one rare character.
-const letters = "etsinrhoacdlpumfgbvywkxqjz";
+const letters = "etisnrohacdlpumfgbvywkxqjz";
 const shortNames = { get: n => letters[n % letters.length] + (n < letters.length ? "" : shortNames.get(Math.floor(n / letters.length) - 1)) };
 
 // A second minifier keeps the core within its 7 KiB.

@@ -241,7 +241,7 @@ export class Client implements Connection {
       this.#end({ reason: this.#options.token ? "no token" : "no cookie" });
       return false;
     }
-    if (token.startsWith("<")) throw new Error("the token function returned HTML, not a token");
+    if (token.startsWith("<")) throw new Error("the token function returned HTML");
     const subject = subjectOf(token);
     this.#subject ??= subject;
     if (subject && subject !== this.#subject) {
@@ -312,7 +312,7 @@ export class Client implements Connection {
 
   #frame(frame: Frame): void {
     if (!this.#opened && !frame.type) { // a node starts with a hello or an error
-      this.#lost(1006, "the response is not from a node");
+      this.#lost(1006, "the server is not a node");
       return;
     }
     if (frame.user && (frame.type === "hello" || !frame.type && frame.pos)) { // a cookie does not show its user

@@ -249,7 +249,8 @@ export class Groups {
     const last = this.#unheld.delete(group.name); // the node sends a member the last value only on request
     const bind = (): Promise<Frame> => this.#link.ask({ type: "bind", group: group.name, resume: true, ...last && { last } });
     let answer = await bind();
-    if (answer.code === "forbidden" && this.#wanted(group)) {
+    // After a removal, only the application may ask for the group again.
+    if (this.#wanted(group) && (answer.code === "forbidden" || group.waiting.length && answer.reason === "removed")) {
       group.owesGap ||= !!group.joined;
       if (await this.#link.refresh() && this.#wanted(group)) answer = await bind();
     }

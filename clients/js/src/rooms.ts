@@ -233,6 +233,7 @@ class Rooms {
       frame.type = "position"; // no handler gets it, but its position counts
     } else if (type === "gap") {
       this.expireLists();
+      if (group && frame.reason === "removed") group.token = undefined; // an invitation comes with a new one
     } else if (type === "members" && group) {
       const members = group.members = frame.append && group.members ? group.members : new Map<string, Member>();
       for (const member of frame.members ?? []) members.set(member.user, member);

@@ -72,6 +72,18 @@ test("a removed subscription is not joined again, and continues only after a fur
   })();
 });
 
+test("a subscription after a removal tries once more with a new token", inWorld(async w => {
+  let tokens = 0;
+  await w.connect({ token: () => `t${++tokens}` }).clock.pass(0);
+  w.socket.hello();
+  const room = w.push.subscribe("room", {});
+  await settle();
+  w.socket.say({ type: "error", ref: w.socket.sent.shift()?.["ref"], code: "group", reason: "removed" });
+  await w.clock.pass(0);
+  assert.deepEqual([await answer(w), await answer(w), tokens], [["login undefined"], ["bind room"], 2]);
+  await room.ready;
+}));
+
 test("closing a replaced subscription does not end the one that has replaced it", inWorld(async w => {
   const seen: unknown[] = [], removed = { type: "gap", reason: "removed", group: "room" };
   await w.connect().clock.pass(0);
