@@ -10,7 +10,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/testsupport/testmachine"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testprogram"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
 )
