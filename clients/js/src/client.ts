@@ -312,7 +312,7 @@ export class Client implements Connection {
 
   #frame(frame: Frame): void {
     if (!this.#opened && !frame.type) { // a node starts with a hello or an error
-      this.#lost(1006, "the server is not a node");
+      this.#lost(1006, "the response is not from a node");
       return;
     }
     if (frame.user && (frame.type === "hello" || !frame.type && frame.pos)) { // a cookie does not show its user
@@ -466,7 +466,7 @@ export class Client implements Connection {
       if (!this.#early && !await this.#renew(signal)) return;
       answer = await this.#ask({ type: "login", token: this.#token });
     } catch (error) {
-      answer = { code: "token", message: `cannot renew the token: ${error}` };
+      answer = { code: "token", message: `no new token: ${error}` };
     }
     if (signal.aborted) return;
     this.#early = early(answer.message);

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/health"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testacme"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
