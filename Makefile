@@ -8,7 +8,7 @@ SOAK     ?= 30m
 LONG     ?= long fuzz
 GO       ?= go
 VERSION  ?= $(shell git describe --tags --dirty 2>/dev/null)
-LDFLAGS  ?= $(if $(VERSION),-X github.com/pushfleet/pushfleet/internal/build.Version=$(VERSION))
+LDFLAGS  ?= $(if $(VERSION),-X github.com/pushfleet/pushfleet/internal/system/build.Version=$(VERSION))
 export CGO_ENABLED ?= 0
 # What scripts/test-deps.sh has unpacked: Prometheus and its tools.
 export PATH := $(CURDIR)/.tools/usr/bin:$(PATH)
@@ -226,9 +226,9 @@ gen-docs: build ## docs/reference, from the built programs (needs root)
 probe-release: ## let the probes support a Go release, as in RELEASE=go1.28.0, and test them with it (needs root)
 	@GEN_LAYOUT=1 scripts/test-go-releases.sh $(RELEASE)
 
-record-drills: ## record incidents on real nodes for the tests of internal/impact, and replay them; takes 4 minutes
-	$(GO) test -trimpath -count=1 -tags $(TIERS) ./internal/impact/drills -drills.into $(CURDIR)/internal/impact/testdata
-	$(GO) test -trimpath -count=1 ./internal/impact
+record-drills: ## record incidents on real nodes for the tests of internal/diagnosis/impact, and replay them; takes 4 minutes
+	$(GO) test -trimpath -count=1 -tags $(TIERS) ./internal/diagnosis/impact/drills -drills.into $(CURDIR)/internal/diagnosis/impact/testdata
+	$(GO) test -trimpath -count=1 ./internal/diagnosis/impact
 
 dashboards-png: build $(RENDER)/node_modules/.package-lock.json ## screenshots of the dashboards, for 3 and 200 nodes; takes 10 minutes on an idle machine
 	BIN=$(CURDIR)/bin DASHBOARDS_PNG=$(CURDIR)/dashboards/png $(GO) test -tags e2e,long -count=1 -timeout 0 -run TestPictures ./dashboards/e2e

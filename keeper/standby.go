@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/daemon"
-	"github.com/pushfleet/pushfleet/internal/identity"
+	"github.com/pushfleet/pushfleet/internal/security/identity"
+	"github.com/pushfleet/pushfleet/internal/system/daemon"
 )
 
 // standBy waits on a spare host until the host has the keeper's role. A signal ends it with context.Canceled.

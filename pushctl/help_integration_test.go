@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/man"
+	"github.com/pushfleet/pushfleet/internal/text/man"
 	"github.com/urfave/cli/v2"
 )
 

@@ -16,8 +16,8 @@ import (
 	"github.com/pushfleet/pushfleet/client"
 	"github.com/pushfleet/pushfleet/client/backend"
 	"github.com/pushfleet/pushfleet/client/publish"
-	"github.com/pushfleet/pushfleet/internal/pki"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/security/pki"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 

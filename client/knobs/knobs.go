@@ -18,9 +18,9 @@ import (
 	"errors"
 	"log/slog"
 
-	"github.com/pushfleet/pushfleet/internal/agent"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/config/agent"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
 )
 
 // The handles. Get returns the value in force, by one atomic load: an int64, a time.Duration, a float64, a

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/backoff"
+	"github.com/pushfleet/pushfleet/internal/timing/backoff"
 )
 
 const (

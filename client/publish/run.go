@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/backoff"
+	"github.com/pushfleet/pushfleet/internal/timing/backoff"
 )
 
 // run makes one request after the other, which keeps the order; what comes meanwhile goes with the next.

@@ -2,7 +2,7 @@
 # how long something waits, and when it will be full. "page" wakes somebody, and
 # means that users are hurt or soon will be. A cause that may hurt nobody is a
 # "ticket". Each says which command to begin with. Every problem that
-# pushctl status shows on a node has an alert here; see internal/health.
+# pushctl status shows on a node has an alert here; see internal/diagnosis/health.
 #
 # They work at scrape intervals up to 60 s. A short window may then hold fewer
 # than the two samples that rate needs, so irate takes the last two instead.

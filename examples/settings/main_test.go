@@ -16,7 +16,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // patience bounds every wait of the tests.

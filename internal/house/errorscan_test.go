@@ -26,15 +26,15 @@ func apiOf(file string) string {
 		return slices.ContainsFunc(prefixes, func(p string) bool { return strings.HasPrefix(file, p) })
 	}
 	switch {
-	case !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") || under("pushd/node/problems.go", "pushd/control/membership/", "pushd/control/storage/manager/problems.go"):
+	case !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") || under("pushd/node/problems.go", "pushd/control/membership/", "pushd/store/manager/problems.go"):
 		return ""
 	case under("pushd/gateway/tap/", "pushd/gateway/dispatch/"):
 		return nodeErrors
 	case under("pushd/gateway/", "pushd/broker/events/feeds.go"):
 		return clientErrors
-	case under("pushd/", "internal/browser/", "internal/knob/"):
+	case under("pushd/", "internal/security/browser/", "internal/config/knob/"):
 		return nodeErrors
-	case under("keeper/", "internal/keeperapi/"):
+	case under("keeper/", "internal/api/keeperapi/"):
 		return keeperErrors
 	}
 	return ""

@@ -14,7 +14,7 @@ const module = "github.com/pushfleet/pushfleet"
 // from its own folder and from the folders after it. docs/architecture.md has the picture.
 var layers = [][]string{
 	{"pushd", "pushd/node", "pushd/upgrade", "pushd/api", "pushd/control", "pushd/observe", "pushd/broker",
-		"pushd/cluster", "pushd/gateway", "pushd/store", "pushd/engine", "pushd/meter", "pushd/message", "pushd/memory",
+		"pushd/cluster", "pushd/gateway", "pushd/store", "pushd/meter", "pushd/message", "pushd/memory",
 		"client", "internal"},
 	{"pushd/node", "keeper", "internal"}, // A node can run a keeper in its own process.
 	{"pushctl", "bpf", "client", "internal"},
@@ -22,11 +22,14 @@ var layers = [][]string{
 	{"dashboards", "internal"},
 }
 
+// storeFront lists the packages through which a write descends. No other package of the store may import one of them.
+var storeFront = []string{"pushd/store/shards", "pushd/store/manager", "pushd/store/inbox"}
+
 // libraryOwners names the only folder that may import a library.
 var libraryOwners = map[string]string{
 	"github.com/urfave/cli":          "pushctl",
 	"github.com/hashicorp/raft":      "keeper/store",
-	"github.com/nats-io/nats-server": "pushd/engine",
+	"github.com/nats-io/nats-server": "pushd/store/engine",
 }
 
 // pkg is a package as go list describes it.
@@ -67,6 +70,8 @@ func checkImport(from, path string) error {
 		return nil
 	case isTestSupport(to):
 		return fmt.Errorf("%s imports %s, which is only for tests", from, to)
+	case layerOf(from) == "pushd/store" && slices.Contains(storeFront, to) && !slices.Contains(storeFront[:slices.Index(storeFront, to)], from):
+		return fmt.Errorf("%s imports %s, which is above it in the store", from, to)
 	}
 	for _, order := range layers {
 		i := slices.Index(order, layerOf(from))
@@ -102,11 +107,14 @@ func TestCheckImport(t *testing.T) {
 	f("pushd/broker/jobs", module+"/pushd/broker", true)
 	f("pushd/broker/jobs", module+"/pushd/store/inbox", true)
 	f("pushd/store/inbox", module+"/pushd/broker/jobs", false)
+	f("pushd/store/shards", module+"/pushd/store/inbox", true)
+	f("pushd/store/inbox", module+"/pushd/store/manager", false)
+	f("pushd/store/msglog", module+"/pushd/store/inbox", false)
 	f("pushd/unlisted", module+"/pushd/message", false)
 	f("pushctl/app", module+"/pushd/message", false)
-	f("internal/health", module+"/keeper/store", false)
+	f("internal/diagnosis/health", module+"/keeper/store", false)
 	f("pushd/node", module+"/internal/testsupport/testlan", false)
 	f("internal/testsupport/testnode", module+"/pushd/node", true)
-	f("pushd/engine", "github.com/nats-io/nats-server/v2/server", true)
+	f("pushd/store/engine", "github.com/nats-io/nats-server/v2/server", true)
 	f("pushd/node", "github.com/nats-io/nats-server/v2/server", false)
 }

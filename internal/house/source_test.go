@@ -103,8 +103,8 @@ func (j *judge) Visit(n ast.Node) ast.Visitor {
 	case pkg == "time" && f == "Sleep" && j.test() && !j.polls:
 		j.complain(call, "a sleep in a test: wait for a condition with a deadline, or use synctest; "+
 			"what must be is listed with its reason in internal/house/testdata/sleeps.txt")
-	case (pkg == "unix" || pkg == "syscall") && strings.HasPrefix(f, "RawSyscall") && !strings.HasPrefix(j.name, "internal/rawsys/"):
-		j.complain(call, "%s.%s: raw system calls live in internal/rawsys", pkg, f)
+	case (pkg == "unix" || pkg == "syscall") && strings.HasPrefix(f, "RawSyscall") && !strings.HasPrefix(j.name, "internal/system/rawsys/"):
+		j.complain(call, "%s.%s: raw system calls live in internal/system/rawsys", pkg, f)
 	}
 	return j
 }

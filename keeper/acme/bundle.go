@@ -11,8 +11,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/configitem"
-	"github.com/pushfleet/pushfleet/internal/tlsfile"
+	"github.com/pushfleet/pushfleet/internal/config/configitem"
+	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
 )
 
 // labelPrefix begins a comment in the item "certificates". Readers of PEM skip it, also those of earlier releases.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/configitem"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/config/configitem"
 )
 
 // world is all that the reconciler knows. This file has only pure functions of it.

@@ -16,9 +16,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/configitem"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/tlsfile"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/config/configitem"
+	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
 )
 
 const (

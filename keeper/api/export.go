@@ -3,8 +3,8 @@ package api
 import (
 	"net/http"
 
-	"github.com/pushfleet/pushfleet/internal/configitem"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/config/configitem"
 	"github.com/pushfleet/pushfleet/keeper/state"
 )
 

@@ -6,8 +6,8 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/configitem"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/config/configitem"
 	"github.com/pushfleet/pushfleet/keeper/acme"
 	"github.com/pushfleet/pushfleet/keeper/state"
 )

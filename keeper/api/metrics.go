@@ -5,10 +5,10 @@ import (
 	"runtime"
 	"sync/atomic"
 
-	"github.com/pushfleet/pushfleet/internal/daemon"
-	"github.com/pushfleet/pushfleet/internal/hist"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/prom"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/metrics/hist"
+	"github.com/pushfleet/pushfleet/internal/metrics/prom"
+	"github.com/pushfleet/pushfleet/internal/system/daemon"
 	"github.com/pushfleet/pushfleet/keeper/state"
 	"github.com/pushfleet/pushfleet/keeper/store"
 )

@@ -15,9 +15,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/pushfleet/pushfleet/internal/hist"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/prom"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/metrics/hist"
+	"github.com/pushfleet/pushfleet/internal/metrics/prom"
 	"github.com/pushfleet/pushfleet/internal/testsupport/promtest"
 	"github.com/pushfleet/pushfleet/keeper/state"
 	"github.com/pushfleet/pushfleet/keeper/store"
@@ -171,7 +171,7 @@ func TestMetricCardinality(t *testing.T) {
 
 // A code without its series would be counted as other.
 func TestEveryCodeHasASeries(t *testing.T) {
-	file, err := parser.ParseFile(token.NewFileSet(), "../../internal/keeperapi/request.go", nil, 0)
+	file, err := parser.ParseFile(token.NewFileSet(), "../../internal/api/keeperapi/request.go", nil, 0)
 	if err != nil {
 		t.Fatal(err)
 	}

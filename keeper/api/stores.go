@@ -4,7 +4,7 @@ import (
 	"context"
 	"net/http"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 func (s *Server) stores(*http.Request) (any, error) { return s.cfg.Sessions.Stores(), nil }

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/timeline"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/timeline"
 )
 
 // rejoinTime separates a node that left from one that was upgraded or restarted, which the node reports itself.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/keeper/state"
 	"github.com/pushfleet/pushfleet/keeper/trust"
 )

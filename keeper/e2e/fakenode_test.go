@@ -10,7 +10,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // asRefusal returns the keeper's own error.

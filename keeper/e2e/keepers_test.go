@@ -14,10 +14,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
-	"github.com/pushfleet/pushfleet/internal/tlsfile"
 )
 
 // secret is the token that the tests' clients and nodes bear.

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 

@@ -5,7 +5,7 @@ package member_test
 import (
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 func TestGuardFailureThatArrivesAfterTheRolloutRollsItBack(t *testing.T) {

@@ -12,7 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/httplimit"
+	"github.com/pushfleet/pushfleet/internal/api/httplimit"
 	"github.com/pushfleet/pushfleet/keeper/api"
 )
 

@@ -3,8 +3,8 @@ package nodes
 import (
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/chance"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/chance"
 )
 
 func TestDecide(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 func TestNodeThatReturnsJustBeforeItsRemovalStaysListed(t *testing.T) {

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/signal"
-	"github.com/pushfleet/pushfleet/internal/storeplan"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/storeplan"
+	"github.com/pushfleet/pushfleet/internal/timing/signal"
 	"github.com/pushfleet/pushfleet/keeper/state"
 )
 

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // settledAfter is longer than the nodes need to find a leader. Until then, they are only returning together.

@@ -7,8 +7,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/canary"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/canary"
 )
 
 // aftermathMS is for how long the users of an undone rollout may still count as hurt.

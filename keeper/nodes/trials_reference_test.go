@@ -3,7 +3,7 @@ package nodes
 import (
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 func TestReferenceIsPassedOnOnlyOnce(t *testing.T) {

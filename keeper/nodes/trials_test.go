@@ -3,9 +3,9 @@ package nodes
 import (
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/canary"
-	"github.com/pushfleet/pushfleet/internal/chance"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/canary"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/chance"
 )
 
 func TestSecondAttemptIsComparedWithTheTimeBeforeTheFirst(t *testing.T) {

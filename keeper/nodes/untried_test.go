@@ -6,8 +6,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/chance"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/chance"
 	"github.com/pushfleet/pushfleet/keeper/state"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // GatewayAbsenceMax is how long a gateway stays in the fleet without a running node.

@@ -1,6 +1,6 @@
 package roles
 
-import "github.com/pushfleet/pushfleet/internal/keeperapi"
+import "github.com/pushfleet/pushfleet/internal/api/keeperapi"
 
 // Claim is a process that presents a host's token, and is not the host's registered process. It is the host after a
 // restart or a move, or it runs on a copy of the host's disk.

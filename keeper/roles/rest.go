@@ -4,7 +4,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // restFor is a little longer than JetStream refuses a server that it has removed.

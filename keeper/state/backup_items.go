@@ -1,7 +1,7 @@
 package state
 
 import (
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // KeepItems returns a backup whose restore removes none of the current values of the knobs in items, and

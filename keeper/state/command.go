@@ -7,7 +7,7 @@ import (
 	"io"
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // Version is the newest version of commands and snapshots that this build

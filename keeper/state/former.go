@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // formerMax limits the hosts that a restored fleet watches.

@@ -3,7 +3,7 @@ package state
 import (
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 func TestRecoveryWatchesLostHostsAndAwaitsNodes(t *testing.T) {

@@ -3,7 +3,7 @@ package state
 import (
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // VersionGateways is the version of the commands that admit and retire gateways.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 func TestHostsTokenFollowsTheSecret(t *testing.T) {

@@ -1,7 +1,7 @@
 package state
 
 import (
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // temporaryMax bounds how many temporary values of one scope wait under each

@@ -1,6 +1,6 @@
 package state
 
-import "github.com/pushfleet/pushfleet/internal/keeperapi"
+import "github.com/pushfleet/pushfleet/internal/api/keeperapi"
 
 // Promotion is the body of OpPromote, which gives a spare host a keeper.
 type Promotion struct {

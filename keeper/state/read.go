@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // Revision returns the state's revision.

@@ -1,6 +1,6 @@
 package state
 
-import "github.com/pushfleet/pushfleet/internal/keeperapi"
+import "github.com/pushfleet/pushfleet/internal/api/keeperapi"
 
 // judgeReport renews leases of many nodes. A node that is not known, has
 // started anew or writes nonsense is named in the result and must join; the

@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // restore is one place and what it goes back to.

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // rolloutsRunningMax bounds rollouts at one time.

@@ -7,7 +7,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // image is a snapshot: JSON, in which maps are sorted, so that one state has

@@ -7,7 +7,7 @@ package state
 import (
 	"sync"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // State is the whole of it. Apply, Restore and readers may be called from

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 var update = flag.Bool("update", false, "write the outputs of the stories anew")

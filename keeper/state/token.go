@@ -6,7 +6,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 func (s *State) judgeToken(c *command, b *keeperapi.TokenSet) (commit, *keeperapi.Error) {

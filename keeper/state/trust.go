@@ -5,7 +5,7 @@ import (
 	"net"
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // Trust is the part of the state that decides which machines belong to the fleet. It holds private

@@ -9,7 +9,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // TestStopsAtWhatIsTooNew: a member that was not upgraded with the others

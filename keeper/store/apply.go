@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-	"github.com/pushfleet/pushfleet/internal/signal"
+	"github.com/pushfleet/pushfleet/internal/timing/signal"
 )
 
 // Apply commits cmd and returns its index and what the machine answered, once

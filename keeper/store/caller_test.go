@@ -5,7 +5,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/localuser"
+	"github.com/pushfleet/pushfleet/internal/security/localuser"
 )
 
 func TestRaftPortChecksItsCallers(t *testing.T) {

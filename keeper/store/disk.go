@@ -14,8 +14,8 @@ import (
 	"github.com/hashicorp/raft-wal/migrate"
 	"go.etcd.io/bbolt"
 
-	"github.com/pushfleet/pushfleet/internal/durable"
-	"github.com/pushfleet/pushfleet/internal/filelock"
+	"github.com/pushfleet/pushfleet/internal/system/durable"
+	"github.com/pushfleet/pushfleet/internal/system/filelock"
 )
 
 const (

@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/hashicorp/raft"
-	"github.com/pushfleet/pushfleet/internal/signal"
+	"github.com/pushfleet/pushfleet/internal/timing/signal"
 )
 
 // replica feeds raft's log to the machine. raft calls it from one goroutine.

@@ -15,7 +15,7 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/pushfleet/pushfleet/internal/durable"
+	"github.com/pushfleet/pushfleet/internal/system/durable"
 )
 
 const (

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/pushfleet/pushfleet/internal/backoff"
+	"github.com/pushfleet/pushfleet/internal/timing/backoff"
 )
 
 // form makes this member part of a cluster and then returns. Each attempt looks

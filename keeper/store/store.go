@@ -26,7 +26,7 @@ import (
 	"github.com/hashicorp/raft"
 	"golang.org/x/sys/unix"
 
-	"github.com/pushfleet/pushfleet/internal/signal"
+	"github.com/pushfleet/pushfleet/internal/timing/signal"
 )
 
 // Machine is the replicated state. All calls come from one goroutine. Apply

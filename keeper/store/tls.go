@@ -9,7 +9,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/tlsfile"
+	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
 )
 
 // TLSFiles name PEM files, which are read again when they change.

@@ -9,9 +9,9 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pushfleet/pushfleet/internal/settings"
-	"github.com/pushfleet/pushfleet/internal/textfile"
-	"github.com/pushfleet/pushfleet/internal/tomltext"
+	"github.com/pushfleet/pushfleet/internal/config/settings"
+	"github.com/pushfleet/pushfleet/internal/text/textfile"
+	"github.com/pushfleet/pushfleet/internal/text/tomltext"
 )
 
 // config is ~/.config/pushctl/config.toml.

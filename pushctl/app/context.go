@@ -14,10 +14,10 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/pushfleet/pushfleet/internal/durable"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/pki"
-	"github.com/pushfleet/pushfleet/internal/textfile"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/security/pki"
+	"github.com/pushfleet/pushfleet/internal/system/durable"
+	"github.com/pushfleet/pushfleet/internal/text/textfile"
 )
 
 // SavedContext describes a context that pushctl has written.

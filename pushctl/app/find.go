@@ -14,10 +14,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/dialaddr"
-	"github.com/pushfleet/pushfleet/internal/hostname"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/dialaddr"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/text/hostname"
 	"github.com/urfave/cli/v2"
 )
 

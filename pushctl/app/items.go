@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pushfleet/pushfleet/internal/configitem"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/config/configitem"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
 

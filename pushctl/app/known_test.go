@@ -3,7 +3,7 @@ package app
 import (
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // Release 0.3.0 refuses a socket ID in this way.

@@ -16,10 +16,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/osfile"
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/config/settings"
+	"github.com/pushfleet/pushfleet/internal/system/osfile"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
 

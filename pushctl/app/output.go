@@ -7,7 +7,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
 

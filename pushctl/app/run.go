@@ -17,8 +17,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/build"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/system/build"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 	"github.com/urfave/cli/v2"
 	"golang.org/x/term"

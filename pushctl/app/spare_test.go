@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/identity"
+	"github.com/pushfleet/pushfleet/internal/security/identity"
 )
 
 func TestSpareIsNotToldToStartItsKeeper(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/quantity"
+	"github.com/pushfleet/pushfleet/internal/text/quantity"
 )
 
 // WhenForms says how moments are written, for errors and help.

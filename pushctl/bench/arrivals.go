@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/pushfleet/pushfleet/internal/quantity"
+	"github.com/pushfleet/pushfleet/internal/text/quantity"
 )
 
 // schedule gives the distance of one arrival from the one before, in ns.

@@ -1,5 +1,5 @@
 // Package bench puts load on a node and measures what it does: many clients
-// (internal/swarm), an open-loop publisher, a bare server to compare with, and
+// (pushctl/swarm), an open-loop publisher, a bare server to compare with, and
 // reports as text, JSON, HTML and PNG.
 //
 // Latency is counted from the time a message was meant to be sent, which is
@@ -20,7 +20,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // Out is where a run writes.

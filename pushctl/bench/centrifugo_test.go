@@ -15,9 +15,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/swarm"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushctl/bench/users"
+	"github.com/pushfleet/pushfleet/pushctl/swarm"
 )
 
 // centrifugo runs the users on Centrifugo's JSON protocol. The token subscribes a user to its groups and to a channel with

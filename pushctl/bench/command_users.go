@@ -15,13 +15,13 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/urfave/cli/v2"
 
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/quantity"
-	"github.com/pushfleet/pushfleet/internal/swarm"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/text/quantity"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/bench/users"
 	"github.com/pushfleet/pushfleet/pushctl/message"
+	"github.com/pushfleet/pushfleet/pushctl/swarm"
 )
 
 func benchUsers(e *app.Env, p peers) *cli.Command {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/swarm"
-	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/text/units"
+	"github.com/pushfleet/pushfleet/pushctl/swarm"
 )
 
 // lagMax is the p99 of the generator's own lateness above which its run

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/procfs"
+	"github.com/pushfleet/pushfleet/internal/metrics/procfs"
 )
 
 // processMeter measures the processes of control groups, which may be killed or replaced during a run.

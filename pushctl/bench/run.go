@@ -6,9 +6,9 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/swarm"
-	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/text/units"
+	"github.com/pushfleet/pushfleet/pushctl/swarm"
 )
 
 // run is one bench run under way: the clients, perhaps a publisher, and a line

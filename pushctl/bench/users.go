@@ -8,9 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/health"
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/health"
+	"github.com/pushfleet/pushfleet/internal/text/units"
 	"github.com/pushfleet/pushfleet/pushctl/bench/users"
 )
 

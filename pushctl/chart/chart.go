@@ -7,7 +7,7 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
 // Sheet is a set of charts over one span of time. All times are in seconds since

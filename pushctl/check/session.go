@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/client"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // largeBytes fills many packets, and is below the default limit of a message.

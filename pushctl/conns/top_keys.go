@@ -8,7 +8,7 @@ import (
 
 	tea "charm.land/bubbletea/v2"
 
-	"github.com/pushfleet/pushfleet/internal/column"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/column"
 )
 
 // key acts on one key in the mode that the view is in.

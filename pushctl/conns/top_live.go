@@ -9,7 +9,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushctl/app"
 
 	tea "charm.land/bubbletea/v2"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
 

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/redact"
+	"github.com/pushfleet/pushfleet/internal/security/redact"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 )
 

@@ -5,7 +5,7 @@ package diagnose
 import (
 	"fmt"
 
-	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/text/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/probe"
 	"github.com/pushfleet/pushfleet/pushctl/table"

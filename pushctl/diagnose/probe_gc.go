@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"sync"
 
-	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/text/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/probe"
 	"github.com/urfave/cli/v2"

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/probe"
 	"github.com/pushfleet/pushfleet/pushctl/table"

@@ -5,8 +5,8 @@ package diagnose
 import (
 	"context"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/why"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/why"
 )
 
 func (w *whying) look(context.Context, *pushdapi.Client) probed {

@@ -10,7 +10,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
 // What one connection takes, measured with users who have tokens, rooms and messages (docs/benchmarks.md):

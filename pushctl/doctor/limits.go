@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/procfs"
-	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/metrics/procfs"
+	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
 // descriptors finds the limit that counts: that of the running pushd, else of

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // mixedTraffic starts a production node with 40 users that stay, and 10 that are away half of the time. The users

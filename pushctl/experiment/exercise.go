@@ -21,7 +21,7 @@ func knobClasses() []knobClass {
 		{nodeWide: true, knobs: "accept.* app.NAME.conns_max app.NAME.publish_rate_max broadcast.rate_max conns.buffer_bytes_max conns.max " +
 			"gc.hold_while_backlog gc.memory_limit groups.max loop.* memory.* replay.bytes_max replay.group_bytes_max"},
 		{knobs: "tls.* handshake.* heartbeat.* conns.allow conns.allow_plain conns.deny conns.address_max", lacks: "the clients' networks, addresses and TLS"},
-		{knobs: "groups.open groups.public groups.history client_publish.* orders.*", lacks: "the clients' rights"},
+		{knobs: "groups.open groups.public groups.history client_publish.* orders.* tokens.*", lacks: "the clients' rights"},
 		{knobs: "dispatch.* drain.* reconnect.*", lacks: "clients that choose when and where to connect"},
 		{knobs: "publish.* send.* jobs.* events.* app.NAME.up_rate_max", lacks: "the back end's own requests and webhooks"},
 		{knobs: "inbox.* retain.* presence.* dedup.*", lacks: "acknowledgements, last values, presence and a check for duplicates"},

@@ -5,7 +5,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/guard"
+	"github.com/pushfleet/pushfleet/internal/config/guard"
 	"github.com/pushfleet/pushfleet/pushctl/stats"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/internal/api/teewire"
 )
 
 // mirror opens the stream and has it driven.

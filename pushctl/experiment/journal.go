@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/procfs"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/metrics/procfs"
 )
 
 // Kept is a knob of a shadow as it was before an experiment.

@@ -8,7 +8,7 @@ import (
 	"maps"
 	"sync"
 
-	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/internal/api/teewire"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/drive"
 )
 

@@ -3,7 +3,7 @@ package experiment
 import (
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/drive"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/verdict"
 )

@@ -1,7 +1,7 @@
 package experiment
 
 import (
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/report"
 )
 

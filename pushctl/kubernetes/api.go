@@ -17,7 +17,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/tlsfile"
+	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
 )
 
 const accountDefault = "/var/run/secrets/kubernetes.io/serviceaccount"

@@ -8,8 +8,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // leave removes a keeper that a scale-down has dropped, while it can still vote for its own

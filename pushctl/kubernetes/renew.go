@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pki"
-	"github.com/pushfleet/pushfleet/internal/textfile"
+	"github.com/pushfleet/pushfleet/internal/security/pki"
+	"github.com/pushfleet/pushfleet/internal/text/textfile"
 )
 
 const renewEvery = time.Minute

@@ -14,10 +14,10 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/pushfleet/pushfleet/internal/backoff"
-	"github.com/pushfleet/pushfleet/internal/dialaddr"
-	"github.com/pushfleet/pushfleet/internal/hostname"
-	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/api/dialaddr"
+	"github.com/pushfleet/pushfleet/internal/text/hostname"
+	"github.com/pushfleet/pushfleet/internal/text/units"
+	"github.com/pushfleet/pushfleet/internal/timing/backoff"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )

@@ -5,10 +5,10 @@ package outside
 import (
 	"strconv"
 
-	"github.com/pushfleet/pushfleet/internal/decay"
-	"github.com/pushfleet/pushfleet/internal/prom"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/why"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/why"
+	"github.com/pushfleet/pushfleet/internal/metrics/decay"
+	"github.com/pushfleet/pushfleet/internal/metrics/prom"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
 

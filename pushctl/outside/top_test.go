@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/column"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/column"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
 

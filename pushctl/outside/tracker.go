@@ -5,9 +5,9 @@ package outside
 import (
 	"math"
 
-	"github.com/pushfleet/pushfleet/internal/decay"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/why"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/why"
+	"github.com/pushfleet/pushfleet/internal/metrics/decay"
 	"github.com/pushfleet/pushfleet/pushctl/outside/sockets"
 )
 

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/why"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/why"
 	"github.com/pushfleet/pushfleet/pushctl/outside/sockets"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )

@@ -8,7 +8,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pushfleet/pushfleet/internal/procfs"
+	"github.com/pushfleet/pushfleet/internal/metrics/procfs"
 )
 
 // Hardware is what the processor counted for a process, in user and kernel mode. A count is nil if it is unavailable.

@@ -12,7 +12,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pushfleet/pushfleet/internal/procfs"
+	"github.com/pushfleet/pushfleet/internal/metrics/procfs"
 )
 
 // PIDIn is the number that a process of a namespace, known by its inode and by

@@ -9,7 +9,7 @@ import (
 	"io"
 	"net/http"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // ErrNoService means that a node cannot run probes: its host's probe service is off, or the node is too old.

@@ -3,7 +3,7 @@ package probe
 import (
 	"context"
 
-	"github.com/pushfleet/pushfleet/internal/procfs"
+	"github.com/pushfleet/pushfleet/internal/metrics/procfs"
 )
 
 // SchedReport is how long threads were ready and waited for a processor.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/record"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/record"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 	"github.com/urfave/cli/v2"

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"github.com/pushfleet/pushfleet/internal/storebackup"
+	"github.com/pushfleet/pushfleet/internal/api/storebackup"
 )
 
 // FuzzArchive starts after the decryption, which would reject every mutation.

@@ -6,7 +6,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/configitem"
+	"github.com/pushfleet/pushfleet/internal/config/configitem"
 )
 
 // inherit adds the settings of another host to a new pushd.toml, unless the fleet's settings override them.

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/identity"
+	"github.com/pushfleet/pushfleet/internal/security/identity"
 )
 
 func TestMissingPassphraseNamesTheAction(t *testing.T) {

@@ -3,7 +3,7 @@ package setup
 import (
 	"path/filepath"
 
-	"github.com/pushfleet/pushfleet/internal/durable"
+	"github.com/pushfleet/pushfleet/internal/system/durable"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 )
 

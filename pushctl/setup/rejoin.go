@@ -8,9 +8,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/pushfleet/pushfleet/internal/durable"
-	"github.com/pushfleet/pushfleet/internal/identity"
-	"github.com/pushfleet/pushfleet/internal/setaside"
+	"github.com/pushfleet/pushfleet/internal/security/identity"
+	"github.com/pushfleet/pushfleet/internal/system/durable"
+	"github.com/pushfleet/pushfleet/internal/system/setaside"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 )
 

@@ -14,12 +14,12 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/pushfleet/pushfleet/internal/configitem"
-	"github.com/pushfleet/pushfleet/internal/durable"
-	"github.com/pushfleet/pushfleet/internal/identity"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/pki"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/config/configitem"
+	"github.com/pushfleet/pushfleet/internal/security/identity"
+	"github.com/pushfleet/pushfleet/internal/security/pki"
+	"github.com/pushfleet/pushfleet/internal/system/durable"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )

@@ -3,7 +3,7 @@ package setup
 import (
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 func TestOnlyNewKeepersAreRestoredWithoutBeingAsked(t *testing.T) {

@@ -3,7 +3,7 @@ package status
 import (
 	"github.com/urfave/cli/v2"
 
-	"github.com/pushfleet/pushfleet/internal/health"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/health"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/storage"
 	"github.com/pushfleet/pushfleet/pushctl/table"

@@ -8,9 +8,9 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
-	"github.com/pushfleet/pushfleet/internal/quantity"
-	"github.com/pushfleet/pushfleet/internal/timeline"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/timeline"
+	"github.com/pushfleet/pushfleet/internal/text/quantity"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )

@@ -8,9 +8,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/column"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/column"
+	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
 // TopBuckets renders the totals of top for each value of a label.

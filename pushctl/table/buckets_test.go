@@ -3,7 +3,7 @@ package table
 import (
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 func TestBucketsAddUpOverNodes(t *testing.T) {

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/pushfleet/pushfleet/internal/column"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/column"
+	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
 // Conn explains one connection: what it does in each window, what the socket

@@ -3,7 +3,7 @@ package table
 import (
 	"fmt"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // Domains lists a fleet's names, and below them the reasons of failed orders. It shortens them only for a terminal.

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/health"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/timeline"
-	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/health"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/timeline"
+	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
 // statusLabel is the width of the labels under an entry, such as "likely cause".

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 func TestGroupMessageProvesNothingForOneUser(t *testing.T) {

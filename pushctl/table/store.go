@@ -4,9 +4,9 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/health"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/health"
+	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
 // Store renders the replicas of the message store, and its problems.

@@ -1,8 +1,8 @@
 package table
 
 import (
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
 // Traffic renders a ranking of one of pushdapi.TrafficKinds. bySize says that groups are ranked by their members.

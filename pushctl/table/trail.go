@@ -5,8 +5,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // Trail is the events of all nodes in one order.

@@ -4,9 +4,9 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/units"
-	"github.com/pushfleet/pushfleet/internal/why"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/why"
+	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
 // evidenceAt is the column in which evidence begins.

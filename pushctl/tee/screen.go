@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/charmbracelet/x/ansi"
-	"github.com/pushfleet/pushfleet/internal/quantity"
-	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/text/quantity"
+	"github.com/pushfleet/pushfleet/internal/text/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/experiment"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/verdict"

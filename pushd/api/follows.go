@@ -8,8 +8,8 @@ import (
 	"path"
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
 	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/store"
@@ -59,7 +59,7 @@ func (p *Server) follow(w http.ResponseWriter, r *http.Request, user, group stri
 	groups, err := p.broker.Follow(r.Context(), user, group, in)
 	var unrecorded error
 	if err == nil && !in {
-		unrecorded = p.recordUnfollow(user, group)
+		unanswered, unrecorded = p.recordUnfollow(r, user, group)
 	}
 	switch {
 	case errors.Is(err, store.ErrFollows), errors.Is(err, store.ErrOtherShard):

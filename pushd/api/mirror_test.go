@@ -12,8 +12,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
-	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/internal/api/teewire"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tap"
 	"github.com/pushfleet/pushfleet/pushd/store"

@@ -20,7 +20,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/client/backend"
 	"github.com/pushfleet/pushfleet/client/publish"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/api/httpconn"
 )
 

@@ -8,7 +8,7 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/rawsys"
+	"github.com/pushfleet/pushfleet/internal/system/rawsys"
 )
 
 // resultTimeout is how long a write waits for a publisher that does not read. All later results are discarded.

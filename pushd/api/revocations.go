@@ -8,8 +8,8 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
@@ -114,7 +114,8 @@ func (p *Server) setMember(r *http.Request, n names, in bool) error {
 	return p.SetMember(r.Context(), n.user, n.group, in)
 }
 
-// endFollow does not wait for the other nodes, because the removal keeps their connections out of the group.
+// endFollow does not wait until the other nodes have read the change, because the removal keeps their connections out
+// of the group.
 func (p *Server) endFollow(r *http.Request, n names) error {
 	if isFromNode(r) || !p.broker.HasStore() {
 		return nil
@@ -124,13 +125,13 @@ func (p *Server) endFollow(r *http.Request, n names) error {
 		return err
 	}
 	_, err = p.broker.Follow(r.Context(), n.user, n.group, false)
-	return cmp.Or(err, p.recordUnfollow(n.user, n.group))
+	_, unrecorded := p.recordUnfollow(r, n.user, n.group)
+	return cmp.Or(err, unrecorded)
 }
 
-// recordUnfollow keeps a restore from bringing a follow back. The other nodes copy the entry by themselves.
-func (p *Server) recordUnfollow(user, group string) error {
-	record := p.broker.Router.Revocations
-	return cmp.Or(record.Give(new(revocation.Unfollow(user, group)), 0), record.Sync())
+// recordUnfollow keeps a restore through any node from bringing a follow back.
+func (p *Server) recordUnfollow(r *http.Request, user, group string) (unanswered []string, err error) {
+	return p.Eraser.Delete(r.Context(), revocation.Unfollow(user, group))
 }
 
 // serveEndLogin bans one login of a user.

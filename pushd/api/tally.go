@@ -4,8 +4,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/timeline"
-	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/timeline"
+	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
 // tallyEvery limits the events for one kind of call by one caller, because back ends revoke as a matter of routine.

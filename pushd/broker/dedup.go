@@ -6,7 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/msclock"
+	"github.com/pushfleet/pushfleet/pushd/meter/msclock"
 )
 
 // dedup remembers hashes for a window of time, in levels of buckets with eight slots. Each hash belongs to one bucket

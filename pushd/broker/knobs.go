@@ -4,7 +4,7 @@ import (
 	"math/bits"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 

@@ -4,8 +4,8 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/pushfleet/pushfleet/internal/decay"
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/metrics/decay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 )
 

@@ -10,9 +10,9 @@ import (
 	"net/netip"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/swarm"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/pushctl/swarm"
 )
 
 // TestConnectsLeaveNothing makes 100,000 connections on all four transports in

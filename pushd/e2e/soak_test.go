@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/swarm"
+	"github.com/pushfleet/pushfleet/pushctl/swarm"
 )
 
 // soakReport is what this test reads of bench's report.

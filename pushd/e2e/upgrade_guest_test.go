@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 func TestGuestStaysAGuestAfterAnUpgrade(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/swarm"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/pushctl/swarm"
 )
 
 // crowd is the traffic of many clients, half of them with TLS.

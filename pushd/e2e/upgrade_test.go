@@ -17,10 +17,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/swarm"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testprogram"
+	"github.com/pushfleet/pushfleet/pushctl/swarm"
 )
 
 // builds are two programs that differ, and the path where the node finds the one
@@ -40,7 +40,7 @@ func newBuilds(t testing.TB, tags ...string) *builds {
 		b.versions[i] = filepath.Join(dir, fmt.Sprint("build-", i))
 		version := fmt.Sprintf("9.%d.0", i)
 		built := testprogram.Build(t, "pushd-"+version+strings.Join(tags, "-"), "-tags", strings.Join(tags, ","),
-			"-ldflags", "-w -X github.com/pushfleet/pushfleet/internal/build.Version="+version, "github.com/pushfleet/pushfleet/pushd")
+			"-ldflags", "-w -X github.com/pushfleet/pushfleet/internal/system/build.Version="+version, "github.com/pushfleet/pushfleet/pushd")
 		// A copy, because put makes hard links, which cannot cross file systems.
 		if out, err := exec.Command("cp", built, b.versions[i]).CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)

@@ -9,15 +9,15 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
 	"github.com/pushfleet/pushfleet/pushd/cluster/nodeinfo"
 	"github.com/pushfleet/pushfleet/pushd/control/drain"
+	"github.com/pushfleet/pushfleet/pushd/control/erase"
+	"github.com/pushfleet/pushfleet/pushd/control/maintain"
 	"github.com/pushfleet/pushfleet/pushd/control/membership"
 	"github.com/pushfleet/pushfleet/pushd/control/peers"
-	"github.com/pushfleet/pushfleet/pushd/control/storage/erase"
-	"github.com/pushfleet/pushfleet/pushd/control/storage/maintain"
-	"github.com/pushfleet/pushfleet/pushd/engine"
 	"github.com/pushfleet/pushfleet/pushd/gateway/dispatch"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tickets"
 	"github.com/pushfleet/pushfleet/pushd/observe/assess"
 	"github.com/pushfleet/pushfleet/pushd/observe/selfprobe"
+	"github.com/pushfleet/pushfleet/pushd/store/engine"
 )
 
 // buildMember creates the routing between nodes, unless the node stands alone, and the node's membership.

@@ -5,16 +5,19 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/security/identity"
 	"github.com/pushfleet/pushfleet/pushd/api/admin"
 	"github.com/pushfleet/pushfleet/pushd/broker/jobs"
-	"github.com/pushfleet/pushfleet/pushd/control/storage/erase"
-	"github.com/pushfleet/pushfleet/pushd/control/storage/maintain"
-	"github.com/pushfleet/pushfleet/pushd/control/storage/manager"
-	"github.com/pushfleet/pushfleet/pushd/control/storage/shards"
+	"github.com/pushfleet/pushfleet/pushd/control/erase"
+	"github.com/pushfleet/pushfleet/pushd/control/maintain"
+	"github.com/pushfleet/pushfleet/pushd/control/placement"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/observe/tally"
 	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/manager"
+	"github.com/pushfleet/pushfleet/pushd/store/shards"
 )
 
 // storeWait is longer than a new process usually needs to open the store.
@@ -26,7 +29,9 @@ func (n *Node) buildStore() {
 		return
 	}
 	n.stored = tally.Store{Outcomes: &n.shared.Meters.Outcomes, History: n.shared.Meters.History, Apps: n.shared.Apps, OnAck: n.events.Acked}
-	n.inbox = shards.New(manager.Config{Node: &n.cfg, Member: n.member, Log: n.log,
+	fleet := &n.cfg.Fleet
+	c := manager.Config{Directory: n.member, Record: n.member, Fleet: n.member, Log: n.log,
+		Node:  manager.Node{Name: n.cfg.NodeName, Inbox: fleet.Inbox, Shard: fleet.Shard, Sync: fleet.Sync, External: fleet.NATS != "", MemoryLimit: n.cfg.MemoryLimit},
 		Knobs: n.knobs.inbox, Registry: n.knobs.registry, MessageBytes: n.knobs.publish.MessageBytes,
 		Uptime: func() time.Duration { return n.figures.Mono(time.Now()) },
 		Hooks: manager.Hooks{
@@ -39,7 +44,13 @@ func (n *Node) buildStore() {
 			Unacked:   n.reportUnacked,
 			Webhooks:  n.events.Any,
 			WhileOpen: func(ctx context.Context) { n.api.Jobs.Run(ctx) },
-		}})
+		}}
+	if peers := n.member.Peers(); peers != nil {
+		c.Peers = peers
+	}
+	n.inbox = shards.New(c, n.startsAsSpare)
+	n.member.Use(n.inbox.Use)
+	n.member.SetMessages(n.inbox)
 	n.shared.Store = conn.Store{Inbox: n.inbox, Expected: n.member.ExpectsStore, OpenWait: storeWait, Layout: func() store.Layout { return n.inbox.Layout() },
 		RenewAdmissions: n.knobs.inbox.RenewAdmissions}
 	if n.shared.Access.AuthenticatesNative {
@@ -49,11 +60,22 @@ func (n *Node) buildStore() {
 	n.publish.ExpectsStore = n.member.ExpectsStore
 	n.publish.HasWebhook = func(user string) bool { return n.events.Of(user) != nil }
 	n.preflight.Store = n.inbox
-	shards.Placer{Store: n.inbox, Fleet: n.fleet, Follower: n.keepers.Follower, Relayout: func() { n.loops.Each((*session.Table).RelayoutMail) }}.Follow()
+	placement.Placer{Member: n.member, Region: n.cfg.Keeper.LabelMap()["region"], Store: n.inbox, Fleet: n.fleet, Follower: n.keepers.Follower,
+		Relayout: func() { n.loops.Each((*session.Table).RelayoutMail) }}.Follow()
 	n.api.Jobs = jobs.New(jobs.Config{Node: n.cfg.NodeName, Store: n.inbox.Main(), Knobs: n.knobs.jobs, Send: n.api.Send, SliceMax: n.knobs.publish.UsersMax.Get})
 	if n.bearers != nil {
 		n.api.Jobs.TokenValid = n.bearers.Valid
 	}
+}
+
+// startsAsSpare reports whether a joined host with --inbox is a gateway until it gets a replica. A host with a keeper is
+// next in line while its shard lacks replicas, so it saves the memory for a gateway's names.
+func (n *Node) startsAsSpare() bool {
+	host, record := identity.Dir(n.cfg.Keeper.IdentityDir), n.member.Store(n.cfg.Fleet.Shard)
+	if _, holds := record.On(n.cfg.NodeName); host == "" || holds || n.cfg.Shadow || n.cfg.Fleet.NATS != "" {
+		return false
+	}
+	return len(record.Replicas) == keeperapi.FleetKeepers || !host.HasKeeper()
 }
 
 // reportUnacked is a reminder.Notify.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/client/backend"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 

@@ -7,7 +7,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // OpenSSL rejects a certificate in TLS 1.3 with an alert that it does not encrypt.

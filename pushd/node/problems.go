@@ -4,9 +4,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/daemon"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/system/daemon"
+	"github.com/pushfleet/pushfleet/internal/text/units"
 	"github.com/pushfleet/pushfleet/pushd/control/credentials"
 	"github.com/pushfleet/pushfleet/pushd/control/lifecycle"
 	"github.com/pushfleet/pushfleet/pushd/control/tune"

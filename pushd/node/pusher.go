@@ -3,7 +3,7 @@ package node
 import (
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/api"
 	backend "github.com/pushfleet/pushfleet/pushd/api/pusher"
 	"github.com/pushfleet/pushfleet/pushd/broker"

@@ -4,12 +4,14 @@ package node_test
 
 import (
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/client/backend"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
@@ -60,6 +62,28 @@ func TestRestoreBringsBackNothingThatWasTakenBack(t *testing.T) {
 		}
 		if status := loginStatus(t, n, oldToken); status != 401 {
 			t.Errorf("%s: a revoked token gets status %d", name, status)
+		}
+	}
+}
+
+// Any node may serve the next restore, and the node that took the call may be gone by then.
+func TestUnfollowIsOnAllNodesWhenItReturns(t *testing.T) {
+	t.Parallel()
+	keepers := testkeeper.Start(t, 1, nil)
+	start := func(name string, inbox int) *testnode.Node {
+		return testnode.Start(t, func(c *testnode.Config) {
+			c.NodeName, c.Keeper.Addresses, c.Fleet.Listen, c.Fleet.Inbox = name, keepers.Addresses(), "127.0.0.1:0", inbox
+		})
+	}
+	holder, entry, ctx := start("holder", 1), start("entry", 0), t.Context()
+	for i := range 5 { // the nodes also compare their records now and then
+		group := fmt.Sprint("room", i)
+		waitFor(t, "the nodes share the store", func() bool { return errorOf(backEnd(entry).Follow(ctx, "bob", group)) == nil })
+		if _, err := backEnd(entry).Unfollow(ctx, "bob", group); err != nil {
+			t.Fatal(err)
+		}
+		if export, err := holder.API.ExportRevocations(ctx); err != nil || strings.Count(export, "\n") <= i {
+			t.Fatalf("after %d calls, the other node has %q, %v", i+1, export, err)
 		}
 	}
 }

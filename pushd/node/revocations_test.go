@@ -18,10 +18,10 @@ import (
 	"github.com/pushfleet/pushfleet/client"
 	"github.com/pushfleet/pushfleet/client/backend"
 	"github.com/pushfleet/pushfleet/client/publish"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/timeline"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
-	"github.com/pushfleet/pushfleet/internal/timeline"
 )
 
 // loginStatus returns the status of a poll with a token.

@@ -4,17 +4,17 @@ import (
 	"context"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/build"
-	"github.com/pushfleet/pushfleet/internal/daemon"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/system/build"
+	"github.com/pushfleet/pushfleet/internal/system/daemon"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
 	backend "github.com/pushfleet/pushfleet/pushd/api/pusher"
+	"github.com/pushfleet/pushfleet/pushd/control/backups"
 	"github.com/pushfleet/pushfleet/pushd/control/credentials"
-	"github.com/pushfleet/pushfleet/pushd/control/storage/backups"
-	"github.com/pushfleet/pushfleet/pushd/control/storage/shards"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
+	"github.com/pushfleet/pushfleet/pushd/store/shards"
 )
 
 // sample collects the reports of all parts.

@@ -7,9 +7,9 @@ import (
 	"syscall"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testprogram"
 	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
-	"github.com/pushfleet/pushfleet/internal/tlsfile"
 )
 
 func TestUpgradeKeepsTLSClientAndStoredMessage(t *testing.T) {

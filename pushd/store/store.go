@@ -1,8 +1,12 @@
-// Package store defines the message store in plain types. Package inbox implements it on
-// JetStream, and package storetest has an in-memory store and the suite that both must pass.
+// Package store is the front of the message store: the interface Store, with its guarantees, and plain types. The
+// packages in this folder implement it, and a call only descends through them:
 //
-// A shard of the store gives all its messages, to users and groups alike, one order. A position in that order is a
-// sequence number, and is valid on every node.
+//	shards   picks the shard of a user or group
+//	manager  keeps one shard open while its nodes change
+//	inbox    assembles the parts of an open shard, such as msglog
+//	engine   the embedded NATS server and its files
+//
+// Package storetest has a Store in memory, and a suite that tests the guarantees on it and on inbox.
 package store
 
 import (
@@ -15,8 +19,15 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
-// Store is a node's access to the message store. Its methods may be called from any goroutine.
-// Only those with a context wait.
+// Store is a node's access to the message store. Its methods may be called from any goroutine, and only those with a
+// context wait. It guarantees:
+//
+//   - Order. A shard gives all its messages, to users and groups alike, one order. A position in that order is a
+//     sequence number. It is valid on every node, and never expires.
+//   - Durability. A write that settles without an error is on a majority of the replicas. After an error, the message
+//     may or may not be stored, and a repetition with the same ID stores it at most once.
+//   - No silent loss. A read returns every message after its position, or sets Batch.Missed or Batch.Rewound.
+//   - One delivery. Events.Arrived gets each message for this node once, and in order.
 type Store interface {
 	Reader
 	Writer

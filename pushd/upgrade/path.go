@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/build"
+	"github.com/pushfleet/pushfleet/internal/system/build"
 )
 
 // versionTimeout limits the wait for another binary's version.

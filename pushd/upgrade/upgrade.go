@@ -40,14 +40,14 @@
 // up a backlog before step 3.
 //
 // Both processes read CLOCK_MONOTONIC, so timestamps need no conversion. The old process also passes on its secret
-// hash keys, so that long-lived hashes stay valid (internal/keyed).
+// hash keys, so that long-lived hashes stay valid (pushd/memory/keyed).
 package upgrade
 
 import (
 	"log/slog"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
-	"github.com/pushfleet/pushfleet/internal/prom"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
+	"github.com/pushfleet/pushfleet/internal/metrics/prom"
 	"github.com/pushfleet/pushfleet/pushd/api/private"
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/broker/events"

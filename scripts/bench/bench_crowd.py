@@ -51,7 +51,7 @@ class Nats:
 
 
 class Shaped(Nats):
-    """See pushd/engine/baseline."""
+    """See pushd/store/engine/baseline."""
     name, port = "JetStream with TLS, readers and its publisher", 17560
 
     def store(self, users):

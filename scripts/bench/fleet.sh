@@ -53,7 +53,7 @@ if command -v centrifugo >/dev/null && command -v redis-server >/dev/null; then
 fi
 pids="$ours $nats $peers"
 if [ -n "${CROWD:-}" ]; then
-	"${GO:-go}" build -o "$dir/baseline" ./pushd/engine/baseline
+	"${GO:-go}" build -o "$dir/baseline" ./pushd/store/engine/baseline
 	openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -days 1 -subj /CN=bench -addext subjectAltName=IP:127.0.0.1 \
 		-keyout "$dir/key.pem" -out "$dir/cert.pem" 2>/dev/null
 	shaped=

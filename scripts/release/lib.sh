@@ -21,7 +21,7 @@ trap 'rm -rf "$STAGE"' EXIT
 
 # build_for ARCH DIR
 build_for() {
-	CGO_ENABLED=0 GOARCH=$1 $GO build -trimpath -ldflags "-s -w -X github.com/pushfleet/pushfleet/internal/build.Version=$VERSION" \
+	CGO_ENABLED=0 GOARCH=$1 $GO build -trimpath -ldflags "-s -w -X github.com/pushfleet/pushfleet/internal/system/build.Version=$VERSION" \
 		-o "$2/" ./pushd ./keeper ./pushctl
 }
 

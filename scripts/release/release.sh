@@ -12,7 +12,7 @@ for arch in ${ARCHES:-amd64 arm64}; do
 	for os in ${LAPTOPS-darwin windows}; do
 		dir=$STAGE/$os-$arch
 		CGO_ENABLED=0 GOOS=$os GOARCH=$arch $GO build -trimpath \
-			-ldflags "-s -w -X github.com/pushfleet/pushfleet/internal/build.Version=$VERSION" -o "$dir/" ./pushctl
+			-ldflags "-s -w -X github.com/pushfleet/pushfleet/internal/system/build.Version=$VERSION" -o "$dir/" ./pushctl
 		cp LICENSE "$dir"
 		GO=$GO scripts/release/copyright.sh >"$dir/copyright"
 		archive "$dir" "pushctl_${VERSION}_${os}_$arch"

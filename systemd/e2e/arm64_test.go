@@ -23,13 +23,13 @@ func (f importerFunc) Import(path string) (*types.Package, error) { return f(pat
 // amd64 has. It skips the function bodies of libraries, and takes seconds where a cross build takes minutes.
 func TestProgramsTypeCheckForArm64(t *testing.T) {
 	t.Parallel()
-	typeCheck(t, "linux", "internal/rawsys", "./pushd", "./keeper", "./pushctl")
+	typeCheck(t, "linux", "internal/system/rawsys", "./pushd", "./keeper", "./pushctl")
 }
 
 func TestPushctlTypeChecksForLaptops(t *testing.T) {
 	t.Parallel()
-	typeCheck(t, "darwin", "internal/osfile", "./pushctl")
-	typeCheck(t, "windows", "internal/osfile", "./pushctl")
+	typeCheck(t, "darwin", "internal/system/osfile", "./pushctl")
+	typeCheck(t, "windows", "internal/system/osfile", "./pushctl")
 }
 
 // typeCheck checks programs for arm64. They must import the package systemCalls.

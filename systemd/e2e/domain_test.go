@@ -15,10 +15,10 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testacme"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testprogram"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
-	"github.com/pushfleet/pushfleet/internal/tlsfile"
 )
 
 // leaderEnv is set for the copy of the test that runs in a container's network.

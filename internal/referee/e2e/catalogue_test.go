@@ -17,7 +17,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/health"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/health"
 )
 
 var onlyScenario = flag.String("referee.scenario", "", "the scenario that this process runs in its own network; set by the catalogue")

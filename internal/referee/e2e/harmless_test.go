@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/health"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/health"
 )
 
 var (

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // records is the truth: what each present user was owed, and what it got. Nothing in it comes from a node.

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/backoff"
+	"github.com/pushfleet/pushfleet/internal/timing/backoff"
 )
 
 // attemptMax is the most that one attempt counts towards the timeout, so that a stalled machine does not fail a test.

@@ -15,7 +15,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/tlsfile"
+	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
 )
 
 // Authority signs certificates. It is used by one goroutine.

@@ -6,9 +6,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/backoff"
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/swarm"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/timing/backoff"
+	"github.com/pushfleet/pushfleet/pushctl/swarm"
 )
 
 // The clients keep the timeouts and pauses of the JavaScript library.

@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/hist"
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/swarm"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/metrics/hist"
+	"github.com/pushfleet/pushfleet/pushctl/swarm"
 )
 
 // Options describe a crowd.

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/swarm"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/pushctl/swarm"
 )
 
 // Gateway is the protocol of the servers under test. Its methods must be safe for concurrent use with different sessions.

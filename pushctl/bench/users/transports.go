@@ -5,8 +5,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/swarm"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/pushctl/swarm"
 )
 
 // A client on SSE behaves like a browser's EventSource. It has no timeout and no backoff, and an error status ends it.

@@ -5,8 +5,8 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/text/units"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/fidelity"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )

@@ -5,7 +5,7 @@ import (
 	"image/color"
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/text/units"
 	"github.com/pushfleet/pushfleet/pushctl/chart"
 )
 

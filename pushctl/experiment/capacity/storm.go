@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/guard"
-	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/config/guard"
+	"github.com/pushfleet/pushfleet/internal/text/units"
 	"github.com/pushfleet/pushfleet/pushctl/chart"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/drive"
 	"github.com/pushfleet/pushfleet/pushctl/probe/workkind"

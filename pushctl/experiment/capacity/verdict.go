@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/units"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
 // Limit names the resource that ran out.

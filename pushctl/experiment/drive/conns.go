@@ -5,9 +5,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/swarm"
-	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/api/teewire"
+	"github.com/pushfleet/pushfleet/pushctl/swarm"
 )
 
 // waitingMax bounds the commands that wait for a connection to open.

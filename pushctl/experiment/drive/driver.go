@@ -11,8 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/swarm"
-	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/internal/api/teewire"
+	"github.com/pushfleet/pushfleet/pushctl/swarm"
 )
 
 // Bounds of what the driver holds. Beyond them records are dropped (full) if

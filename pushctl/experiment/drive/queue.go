@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"container/heap"
 
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/api/teewire"
 )
 
 // record is one record on its way from the stream to its time.

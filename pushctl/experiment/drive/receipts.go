@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // Receipts are the clients' own record of a run with Options.Receipts. Drivers that read the same stream have the

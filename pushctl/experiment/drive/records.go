@@ -3,8 +3,8 @@ package drive
 import (
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/api/teewire"
 )
 
 // tornMax bounds how many connections and how many users with a hole are

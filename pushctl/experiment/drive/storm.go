@@ -5,7 +5,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/backoff"
+	"github.com/pushfleet/pushfleet/internal/timing/backoff"
 )
 
 // stayEvery is the number of clients of which one stays connected in a storm, to measure its effect on others.

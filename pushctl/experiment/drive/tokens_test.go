@@ -3,7 +3,7 @@ package drive
 import (
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/internal/api/teewire"
 )
 
 func TestTokensCostWhatProductionsDo(t *testing.T) {

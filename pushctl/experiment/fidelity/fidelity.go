@@ -8,8 +8,8 @@ import (
 	"math"
 	"strings"
 
-	"github.com/pushfleet/pushfleet/internal/keykind"
-	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/internal/api/teewire"
+	"github.com/pushfleet/pushfleet/internal/security/keykind"
 )
 
 // Span is a node's work at two times.

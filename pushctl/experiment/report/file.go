@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"io"
 
-	"github.com/pushfleet/pushfleet/internal/textfile"
+	"github.com/pushfleet/pushfleet/internal/text/textfile"
 )
 
 // WriteJSON writes the report.

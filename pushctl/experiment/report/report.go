@@ -5,7 +5,7 @@ package report
 import (
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/drive"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/fidelity"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/verdict"

@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keykind"
+	"github.com/pushfleet/pushfleet/internal/security/keykind"
 )
 
 // tlsFlags writes a self-signed certificate with a new key of a kind, and returns the flags of a listener that uses it.

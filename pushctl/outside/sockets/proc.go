@@ -13,7 +13,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pushfleet/pushfleet/internal/procfs"
+	"github.com/pushfleet/pushfleet/internal/metrics/procfs"
 )
 
 // Process is one process of a server at one moment.

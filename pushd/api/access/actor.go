@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pushfleet/pushfleet/internal/localuser"
+	"github.com/pushfleet/pushfleet/internal/security/localuser"
 )
 
 type socketKey struct{}

@@ -8,9 +8,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/durable"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/textfile"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/system/durable"
+	"github.com/pushfleet/pushfleet/internal/text/textfile"
 )
 
 // followEvery is how often a file of tokens is looked at: what is taken out of it

@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"

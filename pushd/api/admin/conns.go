@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/quantity"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/text/quantity"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 )
 

@@ -3,7 +3,7 @@ package admin
 import (
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
 )
 
 // Knobs bound what operators may ask at once.

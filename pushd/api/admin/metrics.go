@@ -8,7 +8,7 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/prom"
+	"github.com/pushfleet/pushfleet/internal/metrics/prom"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 )
 

@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 func TestLostLogLinesAreExported(t *testing.T) {

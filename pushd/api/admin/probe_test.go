@@ -10,9 +10,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/timeline"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testprogram"
-	"github.com/pushfleet/pushfleet/internal/timeline"
 )
 
 func TestProbeIsRelayedAndRecorded(t *testing.T) {

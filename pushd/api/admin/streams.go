@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // Recorder is the memory of a node.
@@ -22,7 +22,7 @@ type Recorder interface {
 	State(ctx context.Context) (pushdapi.RecState, error)
 	Summary() pushdapi.RecState
 	Fields() []pushdapi.RecField
-	// Copy writes the records of a span in the form of internal/record.
+	// Copy writes the records of a span in the form of internal/diagnosis/record.
 	Copy(w io.Writer, q pushdapi.RecQuery) error
 	Bundles() ([]pushdapi.RecBundle, error)
 	// Bundle returns fs.ErrNotExist for an id that there is not.

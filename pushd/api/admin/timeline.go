@@ -4,7 +4,7 @@ import (
 	"net/http"
 	"net/url"
 
-	"github.com/pushfleet/pushfleet/internal/timeline"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/timeline"
 )
 
 func (a *API) timeline(_ *http.Request, q url.Values) (any, error) {

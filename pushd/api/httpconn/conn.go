@@ -13,7 +13,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/httplimit"
+	"github.com/pushfleet/pushfleet/internal/api/httplimit"
 	"github.com/pushfleet/pushfleet/pushd/meter/overload"
 )
 

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/httplimit"
+	"github.com/pushfleet/pushfleet/internal/api/httplimit"
 )
 
 // Response is the http.ResponseWriter of a request that is answered directly.

@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/httplimit"
+	"github.com/pushfleet/pushfleet/internal/api/httplimit"
 )
 
 // Server serves the handler of an http.Server, with its contexts and error log, within the limits of httplimit.

@@ -5,7 +5,7 @@ import (
 	"io"
 	"net"
 
-	"github.com/pushfleet/pushfleet/internal/rawsys"
+	"github.com/pushfleet/pushfleet/internal/system/rawsys"
 	"github.com/pushfleet/pushfleet/pushd/meter/stall"
 )
 

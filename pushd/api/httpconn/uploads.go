@@ -8,7 +8,7 @@ import (
 	"os"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/httplimit"
+	"github.com/pushfleet/pushfleet/internal/api/httplimit"
 )
 
 const (

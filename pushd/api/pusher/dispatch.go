@@ -7,10 +7,10 @@ import (
 	"net/http"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/redact"
-	"github.com/pushfleet/pushfleet/internal/webhook"
+	"github.com/pushfleet/pushfleet/internal/security/redact"
 	"github.com/pushfleet/pushfleet/pushd/broker/events"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/pusher"
+	"github.com/pushfleet/pushfleet/pushd/message/webhook"
 )
 
 const (

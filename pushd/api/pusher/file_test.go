@@ -5,8 +5,8 @@ package pusher_test
 import (
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/health"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/health"
 )
 
 func TestDamagedFileIsReported(t *testing.T) {

@@ -4,9 +4,9 @@ import (
 	"bytes"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/webhook"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/pusher"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/message/webhook"
 )
 
 // webhookRecord is a handover.KindWebhook record. It has one subject that is leaving, or one event that waits.

@@ -4,8 +4,8 @@ import (
 	"container/list"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/webhook"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/pusher"
+	"github.com/pushfleet/pushfleet/pushd/message/webhook"
 )
 
 // Limits of one application's requests.

@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // inBothProtocols runs one row of the table of behaviors. knobs is a list of NAME=VALUE.

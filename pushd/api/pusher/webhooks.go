@@ -10,10 +10,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/redact"
-	"github.com/pushfleet/pushfleet/internal/webhook"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/security/redact"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/pusher"
+	"github.com/pushfleet/pushfleet/pushd/message/webhook"
 )
 
 // returnGrace is how long a channel stays occupied, and a member present, after the last connection has left. A

@@ -12,9 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/webhook"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/pusher"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/message/webhook"
 )
 
 const (

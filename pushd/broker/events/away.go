@@ -4,7 +4,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/webhook"
+	"github.com/pushfleet/pushfleet/pushd/message/webhook"
 )
 
 // leaveAfter is how long a user or group is away before that is told: clients come back

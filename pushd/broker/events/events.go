@@ -16,8 +16,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/redact"
-	"github.com/pushfleet/pushfleet/internal/webhook"
+	"github.com/pushfleet/pushfleet/internal/security/redact"
+	"github.com/pushfleet/pushfleet/pushd/message/webhook"
 )
 
 // Why a client's message is refused.

@@ -6,8 +6,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/webhook"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/message/webhook"
 )
 
 // feedRecord is a KindEvents record. It has the counters of a feed, one request, or one absence.

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/webhook"
+	"github.com/pushfleet/pushfleet/pushd/message/webhook"
 )
 
 // One event that the back end cannot handle must not hold up the others. When the back end

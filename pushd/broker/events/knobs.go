@@ -3,7 +3,7 @@ package events
 import (
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
 )
 
 // Knobs are the bounds of what waits for a back end.

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/durable"
+	"github.com/pushfleet/pushfleet/internal/system/durable"
 )
 
 // savedFile, in the state directory, has the requests that were waiting when the node stopped, by application.

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/webhook"
+	"github.com/pushfleet/pushfleet/pushd/message/webhook"
 )
 
 // nextRequest is the webhook.Order of a feed: one request at a time, and none overtakes a request that has failed.

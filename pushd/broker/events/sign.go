@@ -9,7 +9,7 @@ import (
 	"io"
 	"strings"
 
-	"github.com/pushfleet/pushfleet/internal/textfile"
+	"github.com/pushfleet/pushfleet/internal/text/textfile"
 )
 
 const secretPrefix = "whsec_"

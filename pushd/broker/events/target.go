@@ -5,9 +5,9 @@ import (
 	"net/url"
 	"reflect"
 
-	"github.com/pushfleet/pushfleet/internal/redact"
-	"github.com/pushfleet/pushfleet/internal/textfile"
-	"github.com/pushfleet/pushfleet/internal/webhook"
+	"github.com/pushfleet/pushfleet/internal/security/redact"
+	"github.com/pushfleet/pushfleet/internal/text/textfile"
+	"github.com/pushfleet/pushfleet/pushd/message/webhook"
 )
 
 // Target is a back end, and the secrets with which its requests are signed.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/webhook"
+	"github.com/pushfleet/pushfleet/pushd/message/webhook"
 )
 
 var errFull = errors.New("the event queue is more than half full, so unacked events are postponed")

@@ -3,7 +3,7 @@ package ask
 import (
 	"context"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // AskPeer is AskOne for regular requests in a large fleet: it opens no connections to the other nodes.

@@ -16,7 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pulse"
+	"github.com/pushfleet/pushfleet/internal/timing/pulse"
 	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 )
 

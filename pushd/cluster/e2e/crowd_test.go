@@ -18,9 +18,9 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/swarm"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
+	"github.com/pushfleet/pushfleet/pushctl/swarm"
 )
 
 // crowd is the clients of all users. Each does what docs/protocol.md asks of a

@@ -8,9 +8,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/identity"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/pki"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/security/identity"
+	"github.com/pushfleet/pushfleet/internal/security/pki"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // BenchmarkReportedLatency compares the p99 that a node reports with the p99 that its client measures,

@@ -10,8 +10,8 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 )

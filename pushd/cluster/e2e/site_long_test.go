@@ -20,7 +20,7 @@ import (
 	"time"
 
 	library "github.com/pushfleet/pushfleet/client"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testdelivery"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"

@@ -13,12 +13,12 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/health"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/health"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/timeline"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
-	"github.com/pushfleet/pushfleet/internal/timeline"
 )
 
 // operator runs pushctl as from an operator's machine: it knows the keeper, and no node.

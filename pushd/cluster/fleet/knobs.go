@@ -3,7 +3,7 @@ package fleet
 import (
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
 )
 
 // Knobs are the settings of what goes between nodes.

@@ -1,4 +1,4 @@
-// Package follow has a node obey the keepers: it joins internal/agent, which
+// Package follow has a node obey the keepers: it joins internal/config/agent, which
 // keeps knobs, deadlines and guards, to what the node knows of itself.
 package follow
 
@@ -8,11 +8,11 @@ import (
 	"log/slog"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/agent"
-	"github.com/pushfleet/pushfleet/internal/canary"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/knob"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/config/agent"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/canary"
 )
 
 // Config is what a follower needs.

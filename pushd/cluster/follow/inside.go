@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/prom"
+	"github.com/pushfleet/pushfleet/internal/metrics/prom"
 )
 
 // Member is a keeper inside the node.

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/backoff"
-	"github.com/pushfleet/pushfleet/internal/codec"
+	"github.com/pushfleet/pushfleet/internal/system/codec"
+	"github.com/pushfleet/pushfleet/internal/timing/backoff"
 )
 
 // outbox numbers the outgoing frames of a link, and keeps them until they are acknowledged.

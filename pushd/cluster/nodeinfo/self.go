@@ -1,7 +1,7 @@
 package nodeinfo
 
 import (
-	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/pushd/gateway/dispatch"
 )
 

@@ -5,7 +5,7 @@ package partition
 import (
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/keyed"
+	"github.com/pushfleet/pushfleet/pushd/memory/keyed"
 )
 
 // ID is the number of a partition. It needs only 16 bits, but maps are faster with 32-bit keys.

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/build"
+	"github.com/pushfleet/pushfleet/internal/system/build"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
 

@@ -38,7 +38,7 @@ package routing
 import (
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/build"
+	"github.com/pushfleet/pushfleet/internal/system/build"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/view"
 	"github.com/pushfleet/pushfleet/pushd/message"

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // A stamp is 28 bits that identify a node's clock, followed by 36 bits of its microseconds. The time

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // A node belongs to the fleet while the keepers list it or while it responds. So without keepers no node

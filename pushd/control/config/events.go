@@ -5,13 +5,13 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pushfleet/pushfleet/internal/configitem"
-	"github.com/pushfleet/pushfleet/internal/redact"
-	"github.com/pushfleet/pushfleet/internal/settings"
-	"github.com/pushfleet/pushfleet/internal/textfile"
-	"github.com/pushfleet/pushfleet/internal/webhook"
+	"github.com/pushfleet/pushfleet/internal/config/configitem"
+	"github.com/pushfleet/pushfleet/internal/config/settings"
+	"github.com/pushfleet/pushfleet/internal/security/redact"
+	"github.com/pushfleet/pushfleet/internal/text/textfile"
 	"github.com/pushfleet/pushfleet/pushd/broker/events"
 	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
+	"github.com/pushfleet/pushfleet/pushd/message/webhook"
 )
 
 // Events is the back end that is told what happens on the node, and gets what clients

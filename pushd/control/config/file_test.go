@@ -4,7 +4,7 @@ import (
 	"errors"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/internal/config/settings"
 )
 
 // FuzzFile holds Load to answer any file with a good configuration or with

@@ -9,12 +9,12 @@ import (
 	"time"
 	"unicode"
 
-	"github.com/pushfleet/pushfleet/internal/identity"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/redact"
-	"github.com/pushfleet/pushfleet/internal/settings"
-	"github.com/pushfleet/pushfleet/internal/textfile"
-	"github.com/pushfleet/pushfleet/internal/tlsfile"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/config/settings"
+	"github.com/pushfleet/pushfleet/internal/security/identity"
+	"github.com/pushfleet/pushfleet/internal/security/redact"
+	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
+	"github.com/pushfleet/pushfleet/internal/text/textfile"
 )
 
 // FleetOff as the address means that the node has nothing to do with others.

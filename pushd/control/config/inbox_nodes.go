@@ -3,7 +3,7 @@ package config
 import (
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/internal/config/settings"
 )
 
 func inboxNodesKeys() []key {

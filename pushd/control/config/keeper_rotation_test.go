@@ -12,7 +12,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 func TestKeeperTokenAndCAAreReadAgain(t *testing.T) {

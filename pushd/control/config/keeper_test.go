@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/internal/config/settings"
 )
 
 func TestKeeperIsInsideUnlessNamed(t *testing.T) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/internal/config/settings"
 )
 
 type key = settings.Key[Config]

@@ -4,8 +4,8 @@ import (
 	"net/url"
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/configitem"
-	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/internal/config/configitem"
+	"github.com/pushfleet/pushfleet/internal/config/settings"
 )
 
 // RequiredItems returns the items that the keepers must supply.

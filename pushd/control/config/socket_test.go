@@ -4,7 +4,7 @@ import (
 	"net"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/settings"
+	"github.com/pushfleet/pushfleet/internal/config/settings"
 )
 
 func TestPlaceAdminSocket(t *testing.T) {

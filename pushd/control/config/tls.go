@@ -1,9 +1,9 @@
 package config
 
 import (
-	"github.com/pushfleet/pushfleet/internal/configitem"
-	"github.com/pushfleet/pushfleet/internal/settings"
-	"github.com/pushfleet/pushfleet/internal/tlsfile"
+	"github.com/pushfleet/pushfleet/internal/config/configitem"
+	"github.com/pushfleet/pushfleet/internal/config/settings"
+	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
 )
 
 const groupTLS = "TLS for clients"

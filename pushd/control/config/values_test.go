@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
-	"github.com/pushfleet/pushfleet/internal/netlist"
-	"github.com/pushfleet/pushfleet/internal/settings"
-	"github.com/pushfleet/pushfleet/internal/textlist"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
+	"github.com/pushfleet/pushfleet/internal/config/settings"
+	"github.com/pushfleet/pushfleet/internal/text/netlist"
+	"github.com/pushfleet/pushfleet/internal/text/textlist"
 )
 
 // checkFile runs check-config with a file, and returns its errors and warnings.

@@ -3,7 +3,7 @@ package converge
 import (
 	"errors"
 
-	"github.com/pushfleet/pushfleet/internal/configitem"
+	"github.com/pushfleet/pushfleet/internal/config/configitem"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/control/distributed"
 )

@@ -12,9 +12,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/durable"
-	"github.com/pushfleet/pushfleet/internal/pulse"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/system/durable"
+	"github.com/pushfleet/pushfleet/internal/timing/pulse"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 )
 

@@ -5,8 +5,8 @@ import (
 	"os"
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/configitem"
-	"github.com/pushfleet/pushfleet/internal/durable"
+	"github.com/pushfleet/pushfleet/internal/config/configitem"
+	"github.com/pushfleet/pushfleet/internal/system/durable"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 )
 

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/pushfleet/pushfleet/internal/durable"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/system/durable"
 )
 
 var idForm = regexp.MustCompile(`^` + keeperapi.DocumentPrefix + `[a-z0-9]{1,60}$`)

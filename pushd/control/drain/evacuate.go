@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // evacuateWithin is the time in which all clients are asked to leave. They get no messages here meanwhile.

@@ -8,8 +8,8 @@ import (
 	"os"
 	"os/exec"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/timeline"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/timeline"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 

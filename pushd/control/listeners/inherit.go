@@ -4,7 +4,7 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/daemon"
+	"github.com/pushfleet/pushfleet/internal/system/daemon"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )

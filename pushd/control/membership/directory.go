@@ -11,13 +11,13 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/durable"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/storelife"
-	"github.com/pushfleet/pushfleet/internal/storeplan"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/storeplan"
+	"github.com/pushfleet/pushfleet/internal/system/durable"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
-	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/pushd/store/engine"
+	"github.com/pushfleet/pushfleet/pushd/store/storelife"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 

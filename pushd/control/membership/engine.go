@@ -8,12 +8,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/storelife"
-	"github.com/pushfleet/pushfleet/internal/storeplan"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/storeplan"
 	"github.com/pushfleet/pushfleet/pushd/cluster/address"
-	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/pushd/store/engine"
 	"github.com/pushfleet/pushfleet/pushd/store/natsformat"
+	"github.com/pushfleet/pushfleet/pushd/store/storelife"
 )
 
 // supervisor opens, closes and replaces the node's engine and its store.

@@ -5,7 +5,7 @@ import (
 	"os"
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // UnknownNodes stands for the other nodes until the keepers have sent their first list.

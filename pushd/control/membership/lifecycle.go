@@ -7,11 +7,11 @@ import (
 	"maps"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/storelife"
-	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/store/engine"
 	"github.com/pushfleet/pushfleet/pushd/store/natsformat"
+	"github.com/pushfleet/pushfleet/pushd/store/storelife"
 )
 
 // lifeCycle is the state of the loop that gathers facts for package storelife, and executes its actions.

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/control/config"
-	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/pushd/store/engine"
 )
 
 func TestNewNodeAssumesOtherNodesAndAStore(t *testing.T) {

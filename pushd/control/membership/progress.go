@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pulse"
-	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/internal/timing/pulse"
+	"github.com/pushfleet/pushfleet/pushd/store/engine"
 )
 
 // Messages is the node's access to the messages of its own shard.

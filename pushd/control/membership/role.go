@@ -3,9 +3,9 @@ package membership
 import (
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/identity"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/storeplan"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/storeplan"
+	"github.com/pushfleet/pushfleet/internal/security/identity"
 )
 
 // Store returns the keepers' record of a shard, which is empty on a node that stands alone.

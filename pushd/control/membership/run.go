@@ -7,11 +7,11 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/pulse"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/storelife"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/timing/pulse"
 	"github.com/pushfleet/pushfleet/pushd/cluster/follow"
+	"github.com/pushfleet/pushfleet/pushd/store/storelife"
 )
 
 // load checks the store's directory, and reads the last known peers.

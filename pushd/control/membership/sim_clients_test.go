@@ -5,7 +5,7 @@ import (
 	"maps"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/storeloss"
+	"github.com/pushfleet/pushfleet/pushd/store/storeloss"
 )
 
 // stream is the model of a store's positions. All its replicas share it.

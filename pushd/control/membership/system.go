@@ -6,12 +6,12 @@ import (
 	"net"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/agent"
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/storelife"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/config/agent"
 	"github.com/pushfleet/pushfleet/pushd/cluster/address"
-	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/pushd/store/engine"
+	"github.com/pushfleet/pushfleet/pushd/store/storelife"
 )
 
 // system has the effects of a Member on its machine. The simulator replaces them, and the interfaces below.

@@ -3,7 +3,7 @@ package peers
 import (
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 func TestRingBeginsAfterTheNode(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"context"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
-	"github.com/pushfleet/pushfleet/pushd/control/storage/shards"
+	"github.com/pushfleet/pushfleet/pushd/store/shards"
 )
 
 // Subscriber does for the user of a test message what a login does for a real user.

@@ -10,16 +10,16 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/configitem"
-	"github.com/pushfleet/pushfleet/internal/textlist"
+	"github.com/pushfleet/pushfleet/internal/config/configitem"
+	"github.com/pushfleet/pushfleet/internal/text/textlist"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/control/converge"
 	"github.com/pushfleet/pushfleet/pushd/control/distributed"
 	"github.com/pushfleet/pushfleet/pushd/control/lifecycle"
 	"github.com/pushfleet/pushfleet/pushd/control/listeners"
-	"github.com/pushfleet/pushfleet/pushd/control/storage/shards"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/observe/selfprobe"
+	"github.com/pushfleet/pushfleet/pushd/store/shards"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
 )
 
 // Knobs are the hot settings of the process.

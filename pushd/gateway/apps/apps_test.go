@@ -3,7 +3,7 @@ package apps
 import (
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
 )
 
 func TestPace(t *testing.T) {

@@ -9,8 +9,8 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"github.com/pushfleet/pushfleet/internal/keykind"
-	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/internal/api/teewire"
+	"github.com/pushfleet/pushfleet/internal/security/keykind"
 )
 
 // usage describes the valid tokens, so that a tee can make tokens that cost as much.

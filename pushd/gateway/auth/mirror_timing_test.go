@@ -5,7 +5,7 @@ import (
 
 	"github.com/golang-jwt/jwt/v5"
 
-	"github.com/pushfleet/pushfleet/internal/keykind"
+	"github.com/pushfleet/pushfleet/internal/security/keykind"
 )
 
 // Both must take the same time.

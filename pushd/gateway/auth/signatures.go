@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keyed"
+	"github.com/pushfleet/pushfleet/pushd/memory/keyed"
 )
 
 // A returning client usually presents the token that it had before, and a public-key signature costs as much as the rest

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"sort"
 
-	"github.com/pushfleet/pushfleet/internal/keyed"
+	"github.com/pushfleet/pushfleet/pushd/memory/keyed"
 )
 
 // Card is what a node tells the others of itself.

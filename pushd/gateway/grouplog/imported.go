@@ -1,8 +1,8 @@
 package grouplog
 
 import (
-	"github.com/pushfleet/pushfleet/internal/msclock"
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/pushd/meter/msclock"
 )
 
 // After a failure, the entry node sends its unconfirmed messages again. A gateway drops the messages that it has had,

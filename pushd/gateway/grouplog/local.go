@@ -3,7 +3,7 @@ package grouplog
 import (
 	"math/rand/v2"
 
-	"github.com/pushfleet/pushfleet/internal/msclock"
+	"github.com/pushfleet/pushfleet/pushd/meter/msclock"
 )
 
 // A local message is published for one gateway only, so that gateway's positions differ from then on. To limit the harm,

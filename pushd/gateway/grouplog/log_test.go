@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouptable"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"

@@ -3,7 +3,7 @@ package queue
 import (
 	"pgregory.net/rapid"
 
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 )
 
 func (m *machine) first(rt *rapid.T) {

@@ -1,7 +1,7 @@
 package queue
 
 import (
-	"github.com/pushfleet/pushfleet/internal/decay"
+	"github.com/pushfleet/pushfleet/internal/metrics/decay"
 )
 
 // Account brings the windows and columns of a connection up to date after its queue was offered to and written from.

@@ -3,7 +3,7 @@ package reactor
 import (
 	"golang.org/x/sys/unix"
 
-	"github.com/pushfleet/pushfleet/internal/rawsys"
+	"github.com/pushfleet/pushfleet/internal/system/rawsys"
 )
 
 // alarm ends the wait of a loop at a time of its Handler's choice, between two

@@ -7,7 +7,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pushfleet/pushfleet/internal/rawsys"
+	"github.com/pushfleet/pushfleet/internal/system/rawsys"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 

@@ -1,6 +1,6 @@
 package reactor
 
-import "github.com/pushfleet/pushfleet/internal/knob"
+import "github.com/pushfleet/pushfleet/internal/config/knob"
 
 // Knobs are the hot settings of all loops of a node.
 type Knobs struct {

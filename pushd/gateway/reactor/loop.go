@@ -19,8 +19,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pushfleet/pushfleet/internal/pulse"
-	"github.com/pushfleet/pushfleet/internal/rawsys"
+	"github.com/pushfleet/pushfleet/internal/system/rawsys"
+	"github.com/pushfleet/pushfleet/internal/timing/pulse"
 )
 
 // Handler is what happens on a loop. There is one call at a time.

@@ -1,6 +1,6 @@
 package reactor
 
-import "github.com/pushfleet/pushfleet/internal/rawsys"
+import "github.com/pushfleet/pushfleet/internal/system/rawsys"
 
 // sender is a loop's io_uring instance. It is made when the loop starts, or when the knob is first turned on.
 type sender struct {

@@ -4,8 +4,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/keyed"
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouptable"
+	"github.com/pushfleet/pushfleet/pushd/memory/keyed"
 )
 
 // buckets is the size of the hash table that stands in for a group without a watch, and that an upgrade hands over.

@@ -4,7 +4,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/msclock"
+	"github.com/pushfleet/pushfleet/pushd/meter/msclock"
 )
 
 // After the failure of an owner, the entry node sends its unconfirmed messages again. A gateway drops the messages

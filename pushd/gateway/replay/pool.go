@@ -12,9 +12,9 @@ package replay
 import (
 	"sync/atomic"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
-	"github.com/pushfleet/pushfleet/internal/msclock"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/meter/msclock"
 )
 
 // Config is the argument of NewPool.

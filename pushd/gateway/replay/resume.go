@@ -3,9 +3,9 @@ package replay
 import (
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/msclock"
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/meter/msclock"
 )
 
 // Resume describes a client that logs in, and receives the messages that the client has missed.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 )
 
 // A node gets all messages of a user for as long as it has their buffer. If a client moves, the old node's buffer

@@ -5,8 +5,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/msclock"
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouptable"
+	"github.com/pushfleet/pushfleet/pushd/meter/msclock"
 )
 
 // A node gets all messages of a group from its first member's join until replay.ttl after its last member has left.

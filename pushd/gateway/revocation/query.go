@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 )
 
 // read calls f with the entries of a bucket, if it has any. They may include entries of other users.

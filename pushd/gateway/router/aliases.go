@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 )
 
 // Aliases knows the users that a dialect's connections have proved to be without a login, as members of presence

@@ -3,7 +3,7 @@ package router
 import (
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 

@@ -3,8 +3,8 @@ package router
 import (
 	"iter"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
 )
 
 // GLink is the head of a connection's list of its groups; 0 is none.

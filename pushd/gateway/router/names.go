@@ -1,7 +1,7 @@
 package router
 
 import (
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 )
 
 // eachUser calls f with every user of the table, under the lock of their shard.

@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
 )
 
 // Presence knows which users are in those groups whose members are told who comes

@@ -3,7 +3,7 @@ package router
 import (
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 )
 
 // A connection with several users can observe the order of their messages. The other nodes keep that order only

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 )
 
 func TestFurtherUserIsRoutedOnceTheOtherNodesKnow(t *testing.T) {

@@ -3,8 +3,8 @@ package tap
 import (
 	"maps"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/teewire"
 )
 
 // books of a shard, or of all: for each kind seen = sent + the sum of dropped.

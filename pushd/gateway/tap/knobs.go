@@ -3,7 +3,7 @@ package tap
 import (
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
 )
 
 // Knobs are the hot settings of the tap.

@@ -3,7 +3,7 @@ package tap
 import (
 	"sync"
 
-	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/internal/api/teewire"
 )
 
 // The size of a chunk: as the flusher is woken when one is full, a large one

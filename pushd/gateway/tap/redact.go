@@ -9,7 +9,7 @@ import (
 	"encoding/binary"
 	"encoding/json"
 
-	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/internal/api/teewire"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 

@@ -5,7 +5,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 )
 
 func names(form string) (list []string) {

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/internal/api/teewire"
 )
 
 // Shard is where one loop, or some publishers, leave records. The mutex of a

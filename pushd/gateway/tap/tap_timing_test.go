@@ -4,7 +4,7 @@ import (
 	"context"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/teewire"
+	"github.com/pushfleet/pushfleet/internal/api/teewire"
 )
 
 // What a loop pays for a flush, and a publisher for a message of 200 bytes,

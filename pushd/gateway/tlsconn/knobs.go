@@ -1,6 +1,6 @@
 package tlsconn
 
-import "github.com/pushfleet/pushfleet/internal/knob"
+import "github.com/pushfleet/pushfleet/internal/config/knob"
 
 // Knobs are the hot settings of TLS.
 type Knobs struct {

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"unsafe"
 
+	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
 	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
-	"github.com/pushfleet/pushfleet/internal/tlsfile"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 

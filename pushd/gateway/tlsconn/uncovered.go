@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/pushfleet/pushfleet/internal/tlsfile"
+	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
 )
 
 // uncoveredMin is the number of handshakes that are evidence of a wrong certificate.

@@ -3,7 +3,7 @@ package wire
 import (
 	"strconv"
 
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 )
 
 // The types of control frames that a transport writes itself or treats specially.

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 )
 
 // Bounds of a request. They are part of the protocol, hence no knobs.

@@ -3,7 +3,7 @@ package wire
 import (
 	"net/http"
 
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 )
 
 // Route is a further set of paths on the client listener, for WebSocket only.

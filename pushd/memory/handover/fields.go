@@ -14,7 +14,7 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 
-	"github.com/pushfleet/pushfleet/internal/codec"
+	"github.com/pushfleet/pushfleet/internal/system/codec"
 )
 
 // Format is what this build writes. A build ignores the parts of a later format that it does not know, so the number

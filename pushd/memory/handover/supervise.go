@@ -9,7 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pushfleet/pushfleet/internal/procfs"
+	"github.com/pushfleet/pushfleet/internal/metrics/procfs"
 )
 
 // A container ends with its main process, and an init such as tini ends with its child.

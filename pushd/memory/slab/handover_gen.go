@@ -5,7 +5,7 @@ package slab
 import (
 	"cmp"
 
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 

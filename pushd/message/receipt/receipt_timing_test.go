@@ -3,7 +3,7 @@ package receipt
 import (
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 )
 
 func BenchmarkSettle(b *testing.B) {

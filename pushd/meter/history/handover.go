@@ -3,7 +3,7 @@ package history
 import (
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/codec"
+	"github.com/pushfleet/pushfleet/internal/system/codec"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 

@@ -1,9 +1,9 @@
 package outcome
 
 import (
-	"github.com/pushfleet/pushfleet/internal/lockout"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/redact"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/lockout"
+	"github.com/pushfleet/pushfleet/internal/security/redact"
 )
 
 // failure counts one reason for which one kind of request fails.

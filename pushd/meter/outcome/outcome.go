@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/lockout"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/redact"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/lockout"
+	"github.com/pushfleet/pushfleet/internal/security/redact"
 )
 
 // periodLength is half the longest time that the recent counts cover.

@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 func user(i int) Client { return Client{Addr: netip.MustParseAddr("192.0.2.1"), User: strconv.Itoa(i)} }

@@ -6,8 +6,8 @@ import (
 	"math"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // Loss is the reason why an owed message will not arrive: a push.DropReason, or one of the constants below.

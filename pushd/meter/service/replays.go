@@ -3,7 +3,7 @@ package service
 import (
 	"sync"
 
-	"github.com/pushfleet/pushfleet/internal/msclock"
+	"github.com/pushfleet/pushfleet/pushd/meter/msclock"
 )
 
 // A replay repeats an earlier one if it follows within these times. The tabs of one browser may resume together.

@@ -3,7 +3,7 @@ package service
 import (
 	"math"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 const (

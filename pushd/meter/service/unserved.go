@@ -4,7 +4,7 @@ import (
 	"math"
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // Harm is a way in which an open connection is not served.

@@ -6,8 +6,8 @@ package stats
 import (
 	"sync/atomic"
 
-	"github.com/pushfleet/pushfleet/internal/decay"
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/metrics/decay"
 )
 
 // Columns are one loop's connections by column, over memory of the loop's

@@ -1,8 +1,8 @@
 package stats
 
 import (
-	"github.com/pushfleet/pushfleet/internal/decay"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/metrics/decay"
 )
 
 // Estimate puts an estimate in the form of the API.

@@ -3,8 +3,8 @@ package stats
 import (
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // ClosedTotals counts closed connections by reason. It is also a position in the rings of Closed, which stays valid

@@ -5,7 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/pushfleet/pushfleet/internal/msclock"
+	"github.com/pushfleet/pushfleet/pushd/meter/msclock"
 )
 
 // Unacked describes the bytes in a socket that the peer has not acknowledged. It is zero unless the oldest of them

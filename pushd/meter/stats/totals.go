@@ -1,8 +1,8 @@
 package stats
 
 import (
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // Totals count one loop's events since it started. They are plain numbers with

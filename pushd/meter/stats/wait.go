@@ -3,9 +3,9 @@ package stats
 import (
 	"sync/atomic"
 
-	"github.com/pushfleet/pushfleet/internal/decay"
-	"github.com/pushfleet/pushfleet/internal/msclock"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/metrics/decay"
+	"github.com/pushfleet/pushfleet/pushd/meter/msclock"
 )
 
 // waitLeast is the wait in seconds of a queue that has formed in this instant.

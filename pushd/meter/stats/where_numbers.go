@@ -10,8 +10,8 @@ import (
 
 	"github.com/expr-lang/expr/ast"
 
-	"github.com/pushfleet/pushfleet/internal/column"
-	"github.com/pushfleet/pushfleet/internal/quantity"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/column"
+	"github.com/pushfleet/pushfleet/internal/text/quantity"
 )
 
 // operatorsBefore are the words after which a field may stand, not an operator.

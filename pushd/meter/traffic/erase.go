@@ -3,7 +3,7 @@ package traffic
 import (
 	"hash/maphash"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // Erase removes a user from the rankings.

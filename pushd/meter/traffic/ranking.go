@@ -3,7 +3,7 @@ package traffic
 import (
 	"math/rand/v2"
 
-	"github.com/pushfleet/pushfleet/internal/decay"
+	"github.com/pushfleet/pushfleet/internal/metrics/decay"
 )
 
 // A ranking tracks the busiest names in a table of buckets. A new name replaces the quietest name

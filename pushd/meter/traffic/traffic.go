@@ -9,9 +9,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/decay"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/redact"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/metrics/decay"
+	"github.com/pushfleet/pushfleet/internal/security/redact"
 )
 
 // Names that stand in for a token's name. No token can have them.

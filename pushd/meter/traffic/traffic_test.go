@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 func row(rows []pushdapi.TrafficRow, name string) (r pushdapi.TrafficRow) {

@@ -13,9 +13,9 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/impact"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/timeline"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/impact"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/timeline"
 )
 
 // Question begins the requests between assessors. A request in JSON follows.

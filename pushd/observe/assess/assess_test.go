@@ -12,9 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/impact"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/timeline"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/impact"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/timeline"
 )
 
 // fleet is some assessors in virtual time. Each node has 20 connections, and refuses 10 users while failing is set.

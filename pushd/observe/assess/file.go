@@ -11,8 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/durable"
-	"github.com/pushfleet/pushfleet/internal/impact"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/impact"
+	"github.com/pushfleet/pushfleet/internal/system/durable"
 )
 
 // FileName is the name of the state in a state directory.

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 )
 
 // Forget closes the connections of users, and drops the users from the node's memory.

@@ -3,9 +3,9 @@ package conns
 import (
 	"golang.org/x/sys/unix"
 
-	"github.com/pushfleet/pushfleet/internal/procfs"
-	"github.com/pushfleet/pushfleet/internal/prom"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/metrics/procfs"
+	"github.com/pushfleet/pushfleet/internal/metrics/prom"
 )
 
 // threadTimes are a thread's seconds on a processor and in the run queue.

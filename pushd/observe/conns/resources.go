@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/procfs"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/metrics/procfs"
 )
 
 // Resources reads the limits of the process and its use of them.

@@ -6,13 +6,12 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/hist"
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/why"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/why"
+	"github.com/pushfleet/pushfleet/internal/metrics/hist"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
-	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 )
 
 // watchEvery is the time between looks at a connection that is watched.
@@ -294,10 +293,10 @@ func (w *watcher) sumSocket(first, last *edge) {
 
 func (w *watcher) sumLoop(first, last *edge) {
 	l := &w.w.Loop
-	l.Loop, l.Late, l.LateMean = w.h.Loop(), figures.Quantiles(&w.late), w.late.Mean()/1e9
+	l.Loop, l.Late, l.LateMean = w.h.Loop(), pushdapi.QuantilesOf(&w.late), w.late.Mean()/1e9
 	turns := last.turns
 	turns.Since(&first.turns)
-	l.Turn, l.Turns, l.TurnSeconds = figures.Quantiles(&turns), turns.Count(), float64(turns.Sum())/1e9
+	l.Turn, l.Turns, l.TurnSeconds = pushdapi.QuantilesOf(&turns), turns.Count(), float64(turns.Sum())/1e9
 	for _, tid := range l.Threads {
 		t := last.process.threads[tid].since(first.process.threads[tid])
 		l.RunSeconds, l.RunQueueSeconds = l.RunSeconds+t.run, l.RunQueueSeconds+t.wait

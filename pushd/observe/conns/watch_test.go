@@ -4,7 +4,7 @@ import (
 	"math"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 func TestUsualRateLeavesTheLastSecondsOut(t *testing.T) {

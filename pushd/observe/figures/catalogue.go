@@ -6,11 +6,11 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/pushfleet/pushfleet/internal/hist"
-	"github.com/pushfleet/pushfleet/internal/prom"
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/record"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/record"
+	"github.com/pushfleet/pushfleet/internal/metrics/hist"
+	"github.com/pushfleet/pushfleet/internal/metrics/prom"
 	"github.com/pushfleet/pushfleet/pushd/broker/events"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
 )

@@ -5,9 +5,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/quantity"
-	"github.com/pushfleet/pushfleet/internal/record"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/record"
+	"github.com/pushfleet/pushfleet/internal/text/quantity"
 )
 
 func TestGuardsKnowTheDimensionOfEveryMetric(t *testing.T) {

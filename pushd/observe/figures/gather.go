@@ -6,9 +6,9 @@ import (
 	"math"
 	"sync"
 
-	"github.com/pushfleet/pushfleet/internal/decay"
-	"github.com/pushfleet/pushfleet/internal/hist"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/metrics/decay"
+	"github.com/pushfleet/pushfleet/internal/metrics/hist"
 	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/gateway/admission"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
@@ -102,7 +102,7 @@ func (l *Loops) Gather(ctx context.Context, s *Sample) {
 	}
 	s.Process.ListenOverflows = l.countOverflows(listenDrops, len(s.SilentLoop) == 0)
 	s.Queued.Level = stats.Windows(level.Level)
-	s.Latency, s.LocalLatency = Quantiles(&recent), new(Quantiles(&local))
+	s.Latency, s.LocalLatency = pushdapi.QuantilesOf(&recent), new(pushdapi.QuantilesOf(&local))
 	published := l.Publisher.Snapshot()
 	l.service.addBrokerDrops(&served, published.Dropped)
 	l.service.fill(s, &served, l.Shared, now)
@@ -116,12 +116,6 @@ func (l *Loops) Gather(ctx context.Context, s *Sample) {
 	s.Totals.RetainedEvicted = l.Shared.Router.Retained.Evicted()
 	s.Memory.SlabBytes += l.Shared.Router.MemoryBytes()
 	s.Memory.MessageBytes, s.Memory.MessageBytesMax = l.Shared.Messages.Bytes(), l.Shared.Messages.Max()
-}
-
-// Quantiles are those of a histogram in seconds.
-func Quantiles(l *hist.Log) pushdapi.Quantiles {
-	f := func(q float64) float64 { return float64(l.Quantile(q)) / 1e9 }
-	return pushdapi.Quantiles{P50: f(0.5), P99: f(0.99), P999: f(0.999), Max: f(1)}
 }
 
 func addRates(s *pushdapi.Stats, r *instrument.Rates, now uint32) {
@@ -164,7 +158,7 @@ func (l *Loops) tls(s *Sample, now uint32) {
 		return
 	}
 	t := &s.Handshakes
-	s.TLS = &pushdapi.TLS{ByVersion: t.Handshakes(), Resumed: t.Resumed, FailedBy: t.FailedBy(), Waiting: t.Waiting, Wait: Quantiles(&t.Waits)}
+	s.TLS = &pushdapi.TLS{ByVersion: t.Handshakes(), Resumed: t.Resumed, FailedBy: t.FailedBy(), Waiting: t.Waiting, Wait: pushdapi.QuantilesOf(&t.Waits)}
 	s.TLS.Handshakes = l.shaken.update(now, sum(s.TLS.ByVersion))
 	s.TLS.LastQuarter = l.Shared.TLS.LastQuarter()
 	expires, failing := l.Shared.TLS.State()

@@ -9,7 +9,7 @@ import (
 	"slices"
 	"syscall"
 
-	"github.com/pushfleet/pushfleet/internal/record"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/record"
 )
 
 // source is one file of the kernel and the figures it holds.

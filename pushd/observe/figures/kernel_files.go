@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"os"
 
-	"github.com/pushfleet/pushfleet/internal/record"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/record"
 )
 
 // kernelSources are all files of the kernel that are read.

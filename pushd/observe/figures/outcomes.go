@@ -4,8 +4,8 @@ import (
 	"math"
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/prom"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/metrics/prom"
 )
 
 // outcomes adds up all applications. Except for connects, a kind has series only after its first request.

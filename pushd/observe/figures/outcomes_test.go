@@ -3,7 +3,7 @@ package figures
 import (
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 func TestOneClientDoesNotTripAGuard(t *testing.T) {

@@ -1,6 +1,6 @@
 package figures
 
-import "github.com/pushfleet/pushfleet/internal/record"
+import "github.com/pushfleet/pushfleet/internal/diagnosis/record"
 
 // listenOverflows counts the connections that found a listen queue of the node full. The kernel has no such counter. A
 // listener's drops include each lost handshake packet, and the overflows are those of all programs. So a drop counts

@@ -3,7 +3,7 @@ package figures
 import (
 	"math"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // partitions is the node's work as the owner of users and groups. A node without peers has none.

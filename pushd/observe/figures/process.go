@@ -7,10 +7,10 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pushfleet/pushfleet/internal/decay"
-	"github.com/pushfleet/pushfleet/internal/procfs"
-	"github.com/pushfleet/pushfleet/internal/prom"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/metrics/decay"
+	"github.com/pushfleet/pushfleet/internal/metrics/procfs"
+	"github.com/pushfleet/pushfleet/internal/metrics/prom"
 )
 
 // usage is what the process took of the machine until now. It keeps two older

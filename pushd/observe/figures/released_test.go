@@ -6,9 +6,9 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/counter"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/record"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/record"
+	"github.com/pushfleet/pushfleet/internal/metrics/counter"
 )
 
 // A counter without a place among the released fields needs the tag "added".
@@ -41,7 +41,7 @@ func TestReleasedNamesStay(t *testing.T) {
 	t.Cleanup(taker.Close)
 	fields := taker.Fields()
 	var released []record.Field
-	if err := record.Scan(os.DirFS("../../../internal/record/testdata/d0b9e33"), record.Query{Ring: "1s", To: 1 << 60}, func(it record.Item) error {
+	if err := record.Scan(os.DirFS("../../../internal/diagnosis/record/testdata/d0b9e33"), record.Query{Ring: "1s", To: 1 << 60}, func(it record.Item) error {
 		if it.Schema != nil {
 			released = it.Schema.Fields
 		}

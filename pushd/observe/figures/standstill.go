@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pulse"
+	"github.com/pushfleet/pushfleet/internal/timing/pulse"
 	"github.com/pushfleet/pushfleet/pushd/meter/stall"
 )
 

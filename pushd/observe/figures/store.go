@@ -3,7 +3,7 @@ package figures
 import (
 	"math"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // store is the replicas of the message store and this node's disk. A figure is missing on a node

@@ -3,7 +3,7 @@ package journal
 import (
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/timeline"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/timeline"
 )
 
 func TestOnlyNewOOMKillsExplainCrashes(t *testing.T) {

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/record"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/record"
 )
 
 // beginBurst writes what is in memory of the time before and looks closer for

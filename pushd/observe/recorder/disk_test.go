@@ -10,7 +10,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pushfleet/pushfleet/internal/record"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/record"
 )
 
 // TestAFullDisk fills a real file system below a recorder and makes room again.

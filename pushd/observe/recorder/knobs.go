@@ -3,7 +3,7 @@ package recorder
 import (
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
 )
 
 // Knobs say what is recorded, how much of it is kept, and when to look closer.

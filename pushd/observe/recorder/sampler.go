@@ -7,9 +7,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/pushfleet/pushfleet/internal/hist"
-	"github.com/pushfleet/pushfleet/internal/prom"
-	"github.com/pushfleet/pushfleet/internal/record"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/record"
+	"github.com/pushfleet/pushfleet/internal/metrics/hist"
+	"github.com/pushfleet/pushfleet/internal/metrics/prom"
 	"github.com/pushfleet/pushfleet/pushd/observe/figures"
 )
 

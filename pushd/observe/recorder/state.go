@@ -12,9 +12,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/filelock"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/record"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/record"
+	"github.com/pushfleet/pushfleet/internal/system/filelock"
 )
 
 // shared is what the goroutine tells others.
@@ -121,7 +121,7 @@ func (r *Recorder) State(context.Context) (pushdapi.RecState, error) {
 	return s, err
 }
 
-// Copy writes the records of a span in the form of internal/record.
+// Copy writes the records of a span in the form of internal/diagnosis/record.
 func (r *Recorder) Copy(w io.Writer, q pushdapi.RecQuery) error {
 	err := record.Copy(w, os.DirFS(r.dir), record.Query{Ring: q.Ring, From: q.From.UnixMilli(), To: q.To.UnixMilli(), Fields: q.Fields})
 	if errors.Is(err, fs.ErrNotExist) {

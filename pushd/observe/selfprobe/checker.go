@@ -16,7 +16,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 const (

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/client"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // Domains is what a Checker needs to log in through the fleet's public addresses.

@@ -4,7 +4,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 type ownerCheck struct {

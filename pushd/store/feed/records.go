@@ -10,7 +10,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/pushfleet/pushfleet/internal/signal"
+	"github.com/pushfleet/pushfleet/internal/timing/signal"
 	"github.com/pushfleet/pushfleet/pushd/store/forward"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )

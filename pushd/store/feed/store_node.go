@@ -6,7 +6,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/pushfleet/pushfleet/internal/keyed"
+	"github.com/pushfleet/pushfleet/pushd/memory/keyed"
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/acks"
 	"github.com/pushfleet/pushfleet/pushd/store/forward"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/codec"
+	"github.com/pushfleet/pushfleet/internal/system/codec"
 )
 
 // pair is a gateway and a forwarder with a network that loses nothing.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/pushfleet/pushfleet/internal/codec"
+	"github.com/pushfleet/pushfleet/internal/system/codec"
 )
 
 // Source is the node on which a Forwarder runs. Its methods must not wait or call the Forwarder.

@@ -3,8 +3,8 @@ package forward
 import (
 	"sync"
 
-	"github.com/pushfleet/pushfleet/internal/codec"
-	"github.com/pushfleet/pushfleet/internal/keyed"
+	"github.com/pushfleet/pushfleet/internal/system/codec"
+	"github.com/pushfleet/pushfleet/pushd/memory/keyed"
 )
 
 // lingerTicks is how long a name stays registered without a receiver, so that a client that

@@ -5,7 +5,7 @@ import (
 	"maps"
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/codec"
+	"github.com/pushfleet/pushfleet/internal/system/codec"
 )
 
 // Sink is the gateway on which a Session runs.

@@ -5,7 +5,7 @@ package maintenance
 import (
 	"context"
 
-	"github.com/pushfleet/pushfleet/internal/storebackup"
+	"github.com/pushfleet/pushfleet/internal/api/storebackup"
 )
 
 var ErrNoSpace = errNoSpace

@@ -6,9 +6,9 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/pushfleet/pushfleet/internal/storebackup"
-	"github.com/pushfleet/pushfleet/internal/storeloss"
+	"github.com/pushfleet/pushfleet/internal/api/storebackup"
 	"github.com/pushfleet/pushfleet/pushd/store/admissions"
+	"github.com/pushfleet/pushfleet/pushd/store/storeloss"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/pushfleet/pushfleet/internal/storeloss"
-	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/pushd/store/engine"
+	"github.com/pushfleet/pushfleet/pushd/store/storeloss"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 

@@ -7,7 +7,7 @@ import (
 
 	"github.com/nats-io/nats.go"
 
-	"github.com/pushfleet/pushfleet/internal/backoff"
+	"github.com/pushfleet/pushfleet/internal/timing/backoff"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 

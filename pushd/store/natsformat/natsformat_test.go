@@ -13,7 +13,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
-	"github.com/pushfleet/pushfleet/pushd/engine"
+	"github.com/pushfleet/pushfleet/pushd/store/engine"
 )
 
 // checkedVersion is the release of nats-server against which this package was checked.
@@ -21,18 +21,18 @@ const checkedVersion = "2.15.3"
 
 func TestServerVersion(t *testing.T) {
 	if server.VERSION != checkedVersion {
-		t.Fatalf(`nats-server is %s, but its private formats were checked for %s. Check these in its source, and then change checkedVersion here and in pushd/engine/filestore:
+		t.Fatalf(`nats-server is %s, but its private formats were checked for %s. Check these in its source, and then change checkedVersion here and in pushd/store/engine/filestore:
 - filestore.go: the record layout, its flag bits, the checksum keys and the file names (block.go, natsformat.go)
 - filestore.go: deleted records are never read again, a missing index is rebuilt, and no new file holds subjects or payloads (wipe.go)
 - filestore.go: a block with only a tombstone sets the last sequence, and a stream's bytes are the sizes of its records (missing.go)
 - filestore.go: loadMsgsWithLock reads a block again after its warning, and a block may skip positions (salvage.go)
 - filestore.go: indexCacheBuf and gatherLost still allocate for each position that a damaged record skips; otherwise delete CutOff and NeedsSalvage
 - jetstream.go and jetstream_cluster.go: the folders of streams and Raft groups, and the stream configuration (config.go)
-- filestore.go and stream.go: the signatures of newFileStoreWithCreatedAndMode and Stop, and the settings that a stream passes (pushd/engine/filestore)
-- filestore.go and stream.go: every write holds isolateMu, and deleteMsg and updateDurabilitySettingsLocked do what Delete does (pushd/engine/filestore)
+- filestore.go and stream.go: the signatures of newFileStoreWithCreatedAndMode and Stop, and the settings that a stream passes (pushd/store/engine/filestore)
+- filestore.go and stream.go: every write holds isolateMu, and deleteMsg and updateDurabilitySettingsLocked do what Delete does (pushd/store/engine/filestore)
 - raft.go: the file of members, without which the server starts a new cluster (natsformat.go)
 - the texts in texts.go, and that every write error is logged
-- reload.go: a reload closes routes before it enables JetStream (pushd/engine/reopen.go)`, server.VERSION, checkedVersion)
+- reload.go: a reload closes routes before it enables JetStream (pushd/store/engine/reopen.go)`, server.VERSION, checkedVersion)
 	}
 }
 

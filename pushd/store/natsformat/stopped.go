@@ -9,7 +9,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/durable"
+	"github.com/pushfleet/pushfleet/internal/system/durable"
 )
 
 // stoppedFile, in root, has the size of each block of a stopped replica, by stream. A truncated or deleted block fails no

@@ -3,7 +3,7 @@ package streams
 import (
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
 )
 
 // Knobs are the settings of the store.

@@ -2,7 +2,7 @@
 package builtin
 
 import (
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/native"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/pusher"

@@ -16,9 +16,9 @@ import (
 
 	"github.com/BurntSushi/toml"
 
-	"github.com/pushfleet/pushfleet/internal/origin"
-	"github.com/pushfleet/pushfleet/internal/tomltext"
-	"github.com/pushfleet/pushfleet/internal/webhook"
+	"github.com/pushfleet/pushfleet/internal/security/origin"
+	"github.com/pushfleet/pushfleet/internal/text/tomltext"
+	"github.com/pushfleet/pushfleet/pushd/message/webhook"
 )
 
 // App is the settings of one application. It does not change after ParseApps.

@@ -3,7 +3,7 @@ package pusher
 import (
 	"strings"
 
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 )
 
 // Limits of the protocol, in bytes.

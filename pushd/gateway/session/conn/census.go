@@ -3,9 +3,9 @@ package conn
 import (
 	"net/netip"
 
-	"github.com/pushfleet/pushfleet/internal/msclock"
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/rawsys"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/system/rawsys"
+	"github.com/pushfleet/pushfleet/pushd/meter/msclock"
 	"github.com/pushfleet/pushfleet/pushd/meter/service"
 )
 

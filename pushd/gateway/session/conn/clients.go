@@ -3,7 +3,7 @@ package conn
 import (
 	"strings"
 
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 )
 
 // Client is what a client has said about itself.

@@ -5,7 +5,7 @@ package conn
 import (
 	"sync/atomic"
 
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/builtin"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"

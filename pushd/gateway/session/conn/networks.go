@@ -4,8 +4,8 @@ import (
 	"net/netip"
 	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/knob"
-	"github.com/pushfleet/pushfleet/internal/netlist"
+	"github.com/pushfleet/pushfleet/internal/config/knob"
+	"github.com/pushfleet/pushfleet/internal/text/netlist"
 )
 
 // Networks decides which addresses are proxies, and which may connect.

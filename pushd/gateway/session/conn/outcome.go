@@ -4,9 +4,9 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/lockout"
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/lockout"
 	"github.com/pushfleet/pushfleet/pushd/meter/outcome"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 )

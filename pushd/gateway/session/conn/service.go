@@ -3,10 +3,10 @@ package conn
 import (
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/lockout"
-	"github.com/pushfleet/pushfleet/internal/msclock"
-	"github.com/pushfleet/pushfleet/internal/push"
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/lockout"
+	"github.com/pushfleet/pushfleet/pushd/meter/msclock"
 	"github.com/pushfleet/pushfleet/pushd/meter/service"
 )
 

@@ -1,7 +1,7 @@
 package conn
 
 import (
-	"github.com/pushfleet/pushfleet/internal/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/meter/service"
 )
 

@@ -10,7 +10,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/admission"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
@@ -35,6 +35,7 @@ func (s *starved) Verify(token string, waited time.Duration) (auth.Identity, err
 type unservedDialect struct{ protocol.Dialect }
 
 func (unservedDialect) Claims(path string) bool { return path == "/dialect" }
+func (unservedDialect) Name() string            { return "unserved" }
 func (unservedDialect) Subprotocol() string     { return "" }
 
 func starve(t *testing.T, knobs ...string) *starved {

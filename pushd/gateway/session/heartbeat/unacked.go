@@ -3,9 +3,9 @@ package heartbeat
 import (
 	"golang.org/x/sys/unix"
 
-	"github.com/pushfleet/pushfleet/internal/msclock"
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/meter/msclock"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 )
 

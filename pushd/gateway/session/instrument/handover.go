@@ -1,7 +1,7 @@
 package instrument
 
 import (
-	"github.com/pushfleet/pushfleet/internal/decay"
+	"github.com/pushfleet/pushfleet/internal/metrics/decay"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 

@@ -3,7 +3,7 @@ package output
 import (
 	"bytes"
 
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 )
 
 // LeftOut is the result of Offer for the connection that a message's except names. It is neither a delivery nor a drop.

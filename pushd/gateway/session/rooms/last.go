@@ -1,7 +1,7 @@
 package rooms
 
 import (
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
 

@@ -3,7 +3,7 @@ package rooms_test
 import (
 	"testing"
 
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/rooms"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"

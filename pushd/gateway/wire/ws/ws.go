@@ -8,7 +8,7 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 
-	"github.com/pushfleet/pushfleet/internal/push"
+	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 

@@ -1,0 +1,190 @@
+// Package configitem defines the items of configuration that keepers distribute: their names, the
+// formats of their documents, and how a document is shown without its secrets. No error of this
+// package quotes a document.
+package configitem
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/text/netlist"
+	"github.com/pushfleet/pushfleet/internal/text/textfile"
+)
+
+// The names of the items.
+const (
+	Certificates  = "certificates"
+	ClientCA      = "client_ca"
+	TokenKeys     = "token_keys"
+	TokenSecret   = "token_secret"
+	Webhook       = "webhook"
+	Apps          = "apps"
+	Pusher        = "pusher"
+	Allow         = "allow"
+	Deny          = "deny"
+	Settings      = "settings"
+	ACME          = "acme"
+	ACMEChallenge = "acme_proof"
+)
+
+// WithSecrets names the items in which an operator can set secrets. Every node has them.
+var WithSecrets = []string{Certificates, TokenKeys, TokenSecret, Webhook, Apps, Pusher}
+
+// Item is one part of a node's configuration.
+type Item struct {
+	Name string
+	Help string
+	// PEM says that several files can be joined into one document.
+	PEM      bool
+	describe func([]byte) ([]Line, error)
+}
+
+// All returns the items.
+func All() []Item {
+	return []Item{
+		{Certificates, "TLS certificates and keys for clients (PEM)", true, describeCertificates},
+		{ClientCA, "CAs of client certificates (PEM)", true, describeCA},
+		{TokenKeys, "keys of client tokens (JSON Web Key Set or PEM)", true, describeTokenKeys},
+		{TokenSecret, "shared secret of HS256 client tokens", false, describeSecret},
+		{Webhook, "URL and secrets of the webhook (TOML)", false, describeTOML()},
+		{Apps, "applications and their webhooks (TOML)", false, describeTOML()},
+		{Pusher, "applications of the Pusher protocol, with their keys (TOML)", false, describeTOML("id", "key", "auth_timeout", "origins", "webhook_events")},
+		{Allow, "the only networks from which clients may connect", false, describeNetworks},
+		{Deny, "networks from which clients are refused", false, describeNetworks},
+		{Settings, "listeners, CORS, presence and other start settings (TOML)", false, describeSettings},
+		{ACME, "domains and their issuers; see pushctl domain (TOML)", false, describeACME},
+		{ACMEChallenge, "response to an ACME challenge, which the keepers set", true, describeCertificates},
+	}
+}
+
+// Knob returns the name of the knob whose value is the item's document.
+func (i Item) Knob() string { return keeperapi.ConfigPrefix + i.Name }
+
+// Names returns the names of the items.
+func Names() (names []string) {
+	for _, item := range All() {
+		names = append(names, item.Name)
+	}
+	return names
+}
+
+// Find returns the item with a name.
+func Find(name string) (Item, error) {
+	for _, item := range All() {
+		if item.Name == name {
+			return item, nil
+		}
+	}
+	return Item{}, fmt.Errorf("unknown configuration item %.40q: use one of %s", name, strings.Join(Names(), ", "))
+}
+
+// IsKnob reports whether a knob belongs to an item.
+func IsKnob(knob string) bool {
+	name, ok := strings.CutPrefix(knob, keeperapi.ConfigPrefix)
+	return ok && slices.Contains(Names(), name)
+}
+
+// Line is one fact about a document.
+type Line struct {
+	Text   string // free of secrets
+	hidden string // the part of the fact that Text omits, for comparisons
+}
+
+// Decode converts a file of an item from the encoding in which it was saved; see package textfile.
+func Decode(name string, content []byte) ([]byte, error) {
+	if len(content) > keeperapi.DocumentBytesMax {
+		return nil, fmt.Errorf("the document is larger than %d bytes: shorten it", keeperapi.DocumentBytesMax)
+	}
+	if name == TokenSecret {
+		return textfile.DecodeSecret(content), nil
+	}
+	text, err := textfile.Decode(content)
+	if err != nil {
+		return nil, fmt.Errorf("the document %w", err)
+	}
+	return text, nil
+}
+
+// Check decodes a document that is about to take effect. It is stricter than Describe, which must also
+// show the documents that earlier releases have stored.
+func Check(name string, content []byte) ([]byte, error) {
+	if _, err := Describe(name, content); err != nil {
+		return nil, err
+	}
+	text, err := Decode(name, content)
+	switch {
+	case err != nil:
+	case name == TokenSecret:
+		err = textfile.CheckNewSecret(text)
+	case name == Allow, name == Deny:
+		err = netlist.CheckNew(text)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return text, nil
+}
+
+// Describe checks the form of a document, and returns its lines. Only a node can tell whether the document is usable.
+func Describe(name string, content []byte) ([]Line, error) {
+	item, err := Find(name)
+	if err != nil {
+		return nil, err
+	}
+	var lines []Line
+	content, err = Decode(name, content)
+	switch {
+	case err != nil:
+	case len(bytes.TrimSpace(content)) == 0:
+		err = errors.New("the document is empty: to remove the item, use pushctl config unset")
+	default:
+		lines, err = item.describe(content)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", name, err)
+	}
+	return lines, nil
+}
+
+// Texts returns the texts of lines.
+func Texts(lines []Line) (texts []string) {
+	for _, l := range lines {
+		texts = append(texts, l.Text)
+	}
+	return texts
+}
+
+// Diff returns the texts of the lines that only one side has. A line whose secret differs is in both results.
+func Diff(before, after []Line) (removed, added []string) {
+	return Texts(without(before, after)), Texts(without(after, before))
+}
+
+func without(lines, others []Line) []Line {
+	drop := make(map[Line]bool, len(others))
+	for _, l := range others {
+		drop[l] = true
+	}
+	return slices.DeleteFunc(slices.Clone(lines), func(l Line) bool { return drop[l] })
+}
+
+func describeSecret(content []byte) ([]Line, error) {
+	return []Line{{"shared secret", string(content)}}, nil
+}
+
+func describeNetworks(content []byte) (lines []Line, err error) {
+	list, err := netlist.Parse(content)
+	if err == nil && len(list) == 0 {
+		err = errors.New("the list is empty: to remove it, use pushctl config unset")
+	}
+	for _, p := range list {
+		lines = append(lines, Line{Text: p.String()})
+	}
+	return lines, err
+}
+
+// Dialects lists the client protocols of other products. Each has the name of the item that configures it.
+func Dialects() []string { return []string{Pusher} }

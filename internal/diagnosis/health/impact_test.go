@@ -1,0 +1,120 @@
+package health
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+)
+
+// withIncidents makes gw-1 the assessor of some incidents, which all nodes then report.
+func withIncidents(v *View, incidents ...pushdapi.Incident) {
+	for _, s := range v.answered() {
+		s.Impact = &pushdapi.Impact{At: noon(), By: "gw-1", Nodes: len(v.answered()), Incidents: incidents}
+		s.Problems = append(s.Problems, incidentProblems(s)...)
+	}
+}
+
+func TestOneIncidentIsOneEntryWithItsCause(t *testing.T) {
+	f := func(want string, fault func(*View), incidents ...pushdapi.Incident) {
+		t.Helper()
+		v := soundFleet(3)
+		fault(v)
+		withIncidents(v, incidents...)
+		r := Judge(v)
+		got := r.State
+		for _, entry := range r.Impacts {
+			got += fmt.Sprintf("; %s %d users, %d effects, cause %q", entry.App, entry.Users, len(entry.Effects), entry.CauseCode+" "+entry.Cause)
+		}
+		for _, p := range r.Problems {
+			got += "; " + p.Code + when(p.Effect, " (effect)") + when(p.CausedBy != "", " from %s", p.CausedBy)
+		}
+		if got != want {
+			t.Errorf("got  %s\nwant %s", got, want)
+		}
+	}
+	problem := func(node int, code string, age time.Duration) func(*View) {
+		return func(v *View) {
+			p := pushdapi.Problem{Code: code, Message: "it fails", Since: noon().Add(-age)}
+			ruleOf(Rules(), code).describe(&p)
+			v.Nodes[node].Stats.Problems = append(v.Nodes[node].Stats.Problems, p)
+		}
+	}
+	began := noon().Add(-10 * time.Minute)
+	refused := pushdapi.Incident{Code: "connects_refused", App: "shop", Severity: "critical", Users: 40, Since: began, Evidence: "a wrong key"}
+	late := pushdapi.Incident{Code: "delivery_slow", App: "shop", Severity: "warning", Users: 9, Since: began, Evidence: "they wait", Symptom: true}
+
+	f(`critical; shop 40 users, 2 effects, cause " a wrong key"; connects_refused (effect); loop_silent; delivery_slow (effect)`, problem(1, "loop_silent", time.Hour), late, refused)
+	f(`critical; shop 9 users, 1 effects, cause "loop_silent gw-2: it fails"; loop_silent; delivery_slow (effect)`, problem(1, "loop_silent", time.Hour), late)
+	f(`critical; shop 9 users, 1 effects, cause " they wait"; loop_silent; delivery_slow (effect)`, problem(1, "loop_silent", time.Minute), late) // it began too late
+	f(`warning; shop 9 users, 1 effects, cause " they wait"; delivery_slow (effect); backup_overdue`, problem(1, "backup_overdue", time.Hour), late)
+	f("critical; node_down; link_down from node_down; keeper_down from node_down; store_degraded from node_down; knob_drift", func(v *View) {
+		v.Nodes[2] = Node{Name: "gw-3", Err: "refused"}
+		v.Keepers[1].Status.Members[2].OK, v.Keepers[1].Status.Members[2].ID = false, "gw-3"
+		for _, code := range []string{"link_down", "store_degraded", "knob_drift"} {
+			problem(0, code, 0)(v)
+		}
+	})
+}
+
+func TestNoticesLeaveTheFleetHealthy(t *testing.T) {
+	v := soundFleet(3)
+	withIncidents(v)
+	v.Nodes[0].Stats.Impact.Notices = []pushdapi.Incident{{Code: "traffic_stopped"}}
+	if r := Judge(v); r.State != StateOK || len(r.Notices) != 1 {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestOldAssessmentIsNoEvidence(t *testing.T) {
+	v := soundFleet(3)
+	withIncidents(v)
+	for _, s := range v.answered() {
+		s.Impact.At = noon().Add(-time.Minute)
+	}
+	if r := Judge(v); r.State != StateUnknown || !strings.Contains(r.Unseen[0], "effect on users") {
+		t.Errorf("%+v", r)
+	}
+}
+
+func TestNodeReportsTheIncidentsThatConcernIt(t *testing.T) {
+	s := sound("gw-2", noon())
+	s.Impact = &pushdapi.Impact{Incidents: []pushdapi.Incident{{Code: "dropping", Message: "elsewhere", Severity: "critical", Nodes: []string{"gw-1"}},
+		{Code: "clients_gone", Message: "everywhere", Severity: "warning", Since: noon().Add(-time.Hour)}}}
+	new(Monitor).Check(s)
+	if p := s.Problems; len(p) != 1 || p[0].Severity != "warning" || p[0].Component != Clients || noon().Sub(p[0].Since) != time.Hour {
+		t.Errorf("%+v", p)
+	}
+}
+
+func TestCausesNameKnownCodes(t *testing.T) {
+	for _, c := range causals() {
+		for _, code := range append(c.effects, c.code) {
+			if ruleOf(Rules(), code) == nil {
+				t.Errorf("%s: no rule has the code %s", c.code, code)
+			}
+		}
+	}
+}
+
+func TestDeliverySaysThatOneSlowClientIsLeftOut(t *testing.T) {
+	v := soundFleet(1)
+	v.Nodes[0].Stats.Service = &pushdapi.Service{Users: 50, Unserved: 1, Lost: pushdapi.Windows{S100: 15}}
+	if got := sumDelivery(v); !strings.Contains(got, "1,500 lost messages in 100 s; the verdict leaves out 1 unserved user") {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestCheckSummaryNamesTheTestLogins(t *testing.T) {
+	v := soundFleet(3)
+	withIncidents(v)
+	for _, s := range v.answered() {
+		s.Clients = []string{"192.0.2.1:7400"}
+		s.Impact.TestLogins = map[string]bool{"a.example": true, "b.example": false}
+	}
+	if got := sumChecks(v); !strings.HasSuffix(got, "; the last test login failed at b.example; a test login passed at a.example") {
+		t.Errorf("got %q", got)
+	}
+}

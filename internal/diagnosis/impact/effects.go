@@ -1,0 +1,134 @@
+package impact
+
+import (
+	"slices"
+
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+)
+
+// The codes of incidents and notices that are used outside the table of effects.
+const (
+	codeClientsBlocked     = "clients_blocked"
+	codeClientsGone        = "clients_gone"
+	codeTrafficChanged     = "traffic_changed"
+	codeTrafficStopped     = "traffic_stopped"
+	codeConnectionsFalling = "connections_falling"
+)
+
+// CriticalShare is the share of an application's users or messages from which an incident is critical.
+const CriticalShare = 0.25
+
+// effect says what one kind of failure means for users.
+type effect struct {
+	code     string
+	text     string  // what happens to the users or requests
+	counted  string  // what the nodes count
+	next     string  // the command to run next
+	shareMin float64 // of the users or requests; below it, a few bad clients or networks explain the failures
+
+	// requests names what is counted if the failures have no users, and of is the kind of series with the successes.
+	requests, of string
+
+	beforeLogin bool // users who have this failure are not connected
+	sudden      bool // one burst does lasting harm
+	chronic     bool // many fleets always have it, so only a rise counts
+	symptom     bool // see pushdapi.Incident
+}
+
+// effectOf returns nil for a kind of failure that only explains a notice.
+func effectOf(kind string) *effect {
+	const connect, publish, top, closed = pushdapi.RequestConnect, pushdapi.RequestPublish, "pushctl top refusals", "pushctl closed -f"
+	switch kind {
+	case connect:
+		return &effect{code: "connects_refused", text: "cannot log in", counted: "connects are refused", next: closed, shareMin: 0.05, beforeLogin: true}
+	case pushdapi.RequestTLS:
+		return &effect{code: "handshakes_failing", text: "cannot connect", counted: "TLS handshakes fail", next: "pushctl closed --reason tls", shareMin: 0.05, beforeLogin: true, symptom: true}
+	case pushdapi.RequestBlocked:
+		return &effect{code: codeClientsBlocked, text: "are blocked", counted: "clients are blocked", next: closed, shareMin: 0.05, beforeLogin: true}
+	case pushdapi.RequestInvalid:
+		return &effect{code: "requests_invalid", text: "cannot connect", counted: "connections bring no valid request", next: closed, shareMin: 0.1, beforeLogin: true}
+	case pushdapi.RequestCORS:
+		return &effect{code: "origin_refused", text: "are on a page that may not read the response", counted: "origins are refused", next: "pushctl status -o wide", shareMin: 0.05, beforeLogin: true}
+	case pushdapi.RequestSlowLogin:
+		return &effect{code: "attempts_failing", text: "have lately waited for their login or given up", counted: "logins take over 2 s", next: closed, shareMin: 0.1, beforeLogin: true, symptom: true}
+	case pushdapi.RequestSubscribe:
+		return &effect{code: "subscribes_refused", text: "cannot subscribe", counted: "subscriptions are refused", next: "pushctl top --by lost", shareMin: 0.05, sudden: true}
+	case pushdapi.RequestCommand:
+		return &effect{code: "commands_refused", text: "cannot send messages or commands", counted: "commands are refused", next: "pushctl timeline", shareMin: 0.05}
+	case pushdapi.RequestLoop:
+		return &effect{code: "reconnect_loop", text: "keep reconnecting", counted: "connections close within seconds", next: closed, shareMin: 0.2}
+	case pushdapi.RequestClose:
+		return &effect{code: "failures_rising", text: "are disconnected", counted: "connections are closed", next: closed, shareMin: 0.05}
+	case pushdapi.RequestResume:
+		return &effect{code: "failures_rising", text: "miss messages when they return", counted: "replays are incomplete", next: "pushctl knob list replay", shareMin: 0.05}
+	case pushdapi.RequestStore:
+		return &effect{code: "failures_rising", text: "lose stored messages", counted: "unacknowledged messages are dropped", next: "pushctl inbox", chronic: true}
+	case pushdapi.RequestUnacked:
+		return &effect{code: "failures_rising", text: "do not acknowledge stored messages", counted: "acknowledgements are overdue", next: "pushctl inbox", shareMin: 0.05, chronic: true}
+	case pushdapi.RequestDeliver:
+		return &effect{code: "dropping", text: "lose messages", counted: "their queues drop messages", next: "pushctl top --by drops", shareMin: 0.05, sudden: true}
+	case pushdapi.RequestDelay:
+		return &effect{code: "delivery_slow", text: "get messages over 1 s late", counted: "messages wait", next: "pushctl top --by wait", shareMin: 0.05, symptom: true}
+	case pushdapi.RequestLate:
+		return &effect{code: "clients_late", text: "read over 1 s late", counted: "clients are over 1 s behind", next: "pushctl top --group-by client", shareMin: 0.1, symptom: true}
+
+	case publish:
+		return &effect{code: "publishes_refused", requests: "messages", of: publish, text: "are refused", counted: "the server API refuses requests", next: top, shareMin: 0.05}
+	case pushdapi.RequestAPITLS:
+		return &effect{code: "api_handshakes_failing", requests: "messages", of: publish, text: "do not reach the server API", counted: "TLS handshakes of back ends fail", next: "pushctl timeline"}
+	case pushdapi.RequestSlowPublish:
+		return &effect{code: "attempts_failing", requests: "messages", of: publish, text: "are accepted late or never", counted: "publish requests hang", next: "pushctl stats", shareMin: 0.05, symptom: true}
+	case kindLost:
+		return &effect{code: "dropping", requests: "messages", of: kindEntry, text: "are lost", counted: "messages are dropped", next: "pushctl stats", shareMin: 0.01, symptom: true}
+	case kindDiscard:
+		return &effect{code: "failures_rising", requests: "stored messages", of: kindStored, text: "are deleted unread", counted: "a retention limit deletes messages", next: "pushctl knob list inbox", chronic: true}
+	case pushdapi.RequestWebhook:
+		return &effect{code: "webhooks_lost", requests: "events", of: kind, text: "are lost", counted: "events are dropped", next: "pushctl stats", shareMin: 0.05, symptom: true}
+	case pushdapi.RequestTest:
+		return &effect{code: "tests_failing", requests: "tests", of: kind, text: "fail", counted: "tests fail", next: "pushctl check", shareMin: 0.05, symptom: true}
+	}
+	return nil
+}
+
+// isState reports whether the series of a kind have the users who are affected now.
+func isState(kind string) bool { return slices.Contains(pushdapi.UnservedKinds(), kind) }
+
+// isAmbiguous reports whether served clients have a failure just as often. A site that opens an EventSource on each
+// page ends many short sessions without a close frame.
+func isAmbiguous(k key) bool {
+	return k.Kind == pushdapi.RequestLoop || k.Kind == pushdapi.RequestClose && k.Reason == "gone"
+}
+
+// routine reports whether every client has a failure with this reason now and then, as when its token expires or it
+// enters a tunnel. Such a failure hurts only users who keep having it.
+func routine(k key) bool {
+	return k.Kind != pushdapi.RequestLoop && (k.Reason == "gone" || k.Reason == "expired" || k.Reason == "heartbeat")
+}
+
+// unknownToken is traffic.UnknownToken.
+const unknownToken = "(unknown)"
+
+// subject names the requests of an effect that belong to one part.
+func (e *effect) subject(kind, part string) string {
+	switch {
+	case kind == pushdapi.RequestTest:
+		return testSubject(part)
+	case part == "" || part[0] == '(':
+		return e.requests
+	case kind == pushdapi.RequestWebhook:
+		return e.requests + " for " + part
+	}
+	return e.requests + " of the token " + part
+}
+
+func testSubject(part string) string {
+	switch part {
+	case pushdapi.TestRoute:
+		return "test messages between nodes"
+	case pushdapi.TestStore:
+		return "test messages through the store"
+	case pushdapi.TestAPI:
+		return "test connections to the server API"
+	}
+	return "test logins through " + part
+}

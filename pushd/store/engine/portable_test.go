@@ -1,0 +1,46 @@
+//go:build integration
+
+package engine_test
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/nats-io/nats.go/jetstream"
+
+	"github.com/pushfleet/pushfleet/pushd/store/engine"
+	"github.com/pushfleet/pushfleet/pushd/store/natsformat"
+)
+
+func TestStoreThatWasStoppedWithThePortableConfigurationKeepsItsMessages(t *testing.T) {
+	t.Parallel()
+	s := newSoleStore(t, 0)
+	end(t, s.engine)
+	files, _ := filepath.Glob(filepath.Join(s.dir, "*/jetstream/*/streams/S/meta.inf"))
+	if len(files) != 1 {
+		t.Fatalf("the stream's configuration is in %q", files)
+	}
+	text, err := os.ReadFile(files[0])
+	s.must(err)
+	folder, _, _ := strings.Cut(files[0], "/jetstream/")
+	s.must(natsformat.Format{}.RestoreConfig(folder, "S", bytes.Replace(text, []byte(`"max_msgs_per_subject":3`), []byte(`"max_msgs_per_subject":1`), 1)))
+	if changed, _ := os.ReadFile(files[0]); bytes.Equal(changed, text) {
+		t.Fatalf("the configuration has not changed: %s", text)
+	}
+
+	store := engine.Store{Format: natsformat.Format{}, Dir: s.dir, Max: 1 << 30, Sync: time.Minute, Portable: func(c jetstream.StreamConfig) jetstream.StreamConfig {
+		c.MaxMsgsPerSubject = 1
+		return c
+	}}
+	s.engine = open(t, engine.Config{Node: "a", Store: &store})
+	js, _ := jetstream.New(conn(t, s.engine.Store))
+	stream, err := js.Stream(t.Context(), "S")
+	s.must(err)
+	if info := stream.CachedInfo(); info.Config.MaxMsgsPerSubject != 3 || info.State.Msgs != 9 || engine.Losses(info).IsDamaged() {
+		t.Errorf("got %+v, want the limit 3, 9 records and no damage", info)
+	}
+}
