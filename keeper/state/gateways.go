@@ -21,7 +21,7 @@ type GatewayToken struct {
 	CreatorHash string         `json:"creator_hash,omitempty"` // of the API token that Creator names
 	RevokedAt   keeperapi.Time `json:"revoked_ms,omitempty"`
 	// Keepers are the addresses in the token's text. They are unknown for a token from release 0.7.0.
-	Keepers []string `json:"keepers,omitempty" added:"8"`
+	Keepers []string `json:"keepers,omitempty"`
 }
 
 // Reaches reports whether a machine with the token can find one of the given keepers.

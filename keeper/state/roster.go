@@ -19,7 +19,7 @@ type Roster struct {
 	Leaving       []Departure    `json:"leaving,omitempty"` // the oldest first
 	GatewayTokens []GatewayToken `json:"gateway_tokens,omitempty"`
 	// GatewaysLost is when the fleet was restored from a backup of a fleet with gateways.
-	GatewaysLost keeperapi.Time `json:"gateways_lost_ms,omitempty" added:"8"`
+	GatewaysLost keeperapi.Time `json:"gateways_lost_ms,omitempty"`
 }
 
 // Departure is a removal in progress.
@@ -32,7 +32,7 @@ type Departure struct {
 	From   string `json:"from,omitempty"`
 	Why    string `json:"why,omitempty"`
 	// Successors are the hosts that were given a keeper during the removal, the oldest first.
-	Successors []string `json:"successors,omitempty" added:"8"`
+	Successors []string `json:"successors,omitempty"`
 }
 
 // rosterChange is the content of a document of rosterItem.

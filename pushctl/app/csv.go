@@ -1,14 +1,12 @@
 package app
 
 import (
-	"cmp"
 	"encoding/csv"
 	"encoding/json"
 	"fmt"
 	"maps"
 	"reflect"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 )
@@ -23,9 +21,8 @@ type csvWriter struct {
 func (c *csvWriter) write(rows []any) error {
 	flat := make([]map[string]string, len(rows))
 	var keys []string
-	added := map[string]int{}
 	for i, r := range rows {
-		f := &flattener{out: map[string]string{}, added: added}
+		f := &flattener{out: map[string]string{}}
 		f.value("", reflect.ValueOf(r))
 		flat[i] = f.out
 		for _, k := range f.order {
@@ -40,7 +37,7 @@ func (c *csvWriter) write(rows []any) error {
 				keys = append(keys, k)
 			}
 		}
-		slices.SortStableFunc(keys, func(a, b string) int { return cmp.Compare(added[a], added[b]) })
+		sortColumns(keys, listedColumns(rows[0]))
 		c.head = keys
 		if err := WriteCSVRow(c.w, keys); err != nil {
 			return err
@@ -63,21 +60,15 @@ func (c *csvWriter) write(rows []any) error {
 // connections.by_proto.ws. All fields of a struct are columns, empty or not,
 // so that the heading does not depend on the figures; keys of maps are those
 // at hand. A type within itself (what a value was before) is left out.
-//
-// Released columns must keep their positions. A field that is new in release 0.N therefore has the tag `added:"N"`,
-// which puts its columns after those of the earlier releases.
 type flattener struct {
-	out     map[string]string
-	order   []string
-	added   map[string]int        // the release of each column
-	release int                   // of the field that is being flattened
-	within  map[reflect.Type]bool // behind the pointers on the way here
+	out    map[string]string
+	order  []string
+	within map[reflect.Type]bool // behind the pointers on the way here
 }
 
 func (f *flattener) put(path, text string) {
 	if _, ok := f.out[path]; !ok {
 		f.order = append(f.order, path)
-		f.added[path] = f.release
 	}
 	f.out[path] = text
 }
@@ -105,25 +96,14 @@ func (f *flattener) value(path string, v reflect.Value) {
 	case reflect.Struct:
 		f.fields(path, v)
 	case reflect.Map:
-		outer := f.release
 		for _, k := range slices.Sorted(maps.Keys(stringKeys(v))) {
-			f.release = max(outer, releaseOfKey(join(path, k)))
 			f.value(join(path, k), v.MapIndex(reflect.ValueOf(k).Convert(v.Type().Key())))
 		}
-		f.release = outer
 	case reflect.Slice:
 		f.put(path, sliceText(v))
 	default:
 		f.put(path, fmt.Sprint(v.Interface()))
 	}
-}
-
-// releaseOfKey stands in for the tag of a column that a map always has.
-func releaseOfKey(path string) int {
-	if strings.HasPrefix(path, "figures.logins.") {
-		return 8
-	}
-	return 0
 }
 
 // pointer flattens what is pointed to, or the same columns empty.
@@ -145,12 +125,8 @@ func (f *flattener) pointer(path string, v reflect.Value) {
 }
 
 func (f *flattener) fields(path string, v reflect.Value) {
-	outer := f.release
-	defer func() { f.release = outer }()
 	for i := range v.NumField() {
 		field := v.Type().Field(i)
-		release, _ := strconv.Atoi(field.Tag.Get("added")) // 0 without the tag
-		f.release = max(outer, release)
 		if !field.IsExported() && !field.Anonymous {
 			continue
 		}

@@ -1,28 +1,38 @@
 package app
 
 import (
+	"os/exec"
+	"slices"
 	"strings"
 	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 func TestNewCSVColumnsGoAtTheEnd(t *testing.T) {
-	type queue struct {
-		Peak   int `json:"peak" added:"6"`
-		Length int `json:"length"`
+	f := func(declared, listed, want string) {
+		t.Helper()
+		columns := strings.Fields(declared)
+		sortColumns(columns, strings.Fields(listed))
+		if got := strings.Join(columns, " "); got != want {
+			t.Errorf("%s in the order %s: got %s, want %s", declared, listed, got, want)
+		}
 	}
-	type row struct {
-		Node   string `json:"node"`
-		Second queue  `json:"second" added:"5"`
-		First  queue  `json:"first"`
-		State  string `json:"state"`
+	f("b a", "", "b a")
+	f("node queue.peak queue.length state", "node queue.length state", "node queue.length state queue.peak")
+	f("by.a by.new.x by.z state", "by state by.new", "by.a by.z state by.new.x")
+}
+
+func TestListedColumnsBelongToTheirTypes(t *testing.T) {
+	if listed := listedColumns(&pushdapi.Stats{}); !slices.Contains(listed, "node") {
+		t.Errorf("the columns of the statistics are %q", listed)
 	}
-	var out strings.Builder
-	o := &Options{Env: &Env{Out: &out}, Format: "csv"}
-	if err := o.Print(One(row{"gw-1", queue{1, 2}, queue{3, 4}, "serving"}, nil)); err != nil {
-		t.Fatal(err)
-	}
-	const want = "node,first.length,state,second.length,second.peak,first.peak\ngw-1,4,serving,2,1,3\n"
-	if out.String() != want {
-		t.Errorf("got\n%swant\n%s", &out, want)
+	for _, block := range strings.Split(columnOrders, "\n\n")[1:] {
+		heading, _, _ := strings.Cut(block, "\n")
+		pkg, name, _ := strings.Cut(heading, ".")
+		files, _ := exec.Command("grep", "-rlE", "--include=*.go", "^\\s*type "+name+" struct", "..", "../../internal").Output()
+		if !strings.Contains(string(files), "/"+pkg+"/") {
+			t.Errorf("columns.txt lists the type %s, which does not exist", heading)
+		}
 	}
 }

@@ -16,7 +16,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/dialaddr"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/diagnosis/health"
 	"github.com/pushfleet/pushfleet/internal/text/hostname"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 )
@@ -151,7 +150,7 @@ func nodeTarget(ctx context.Context, node *pushdapi.Client, grant pushdapi.Check
 	}
 	// A node is dialed by an address that its certificate need not name.
 	t := &target{node: stats.Node, api: node, grant: grant, timeout: timeout, tls: &tls.Config{InsecureSkipVerify: true}}
-	t.problems, t.clients = health.Problems(stats), stats.Connections.Total-stats.Connections.Handshaking
+	t.problems, t.clients = stats.Problems, stats.Connections.Total-stats.Connections.Handshaking
 	t.links = stats.Links
 	if stats.Auth.Mode != "none" {
 		err = node.GrantCheck(ctx, grant)

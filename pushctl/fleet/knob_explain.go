@@ -71,7 +71,7 @@ func knobExplain(f *app.Fleet, c *cli.Context) error {
 // explained is a knob as the keepers and the node see it.
 type explained struct {
 	*keeperapi.Explain
-	InEffect *pushdapi.Setting `json:"in_effect,omitempty" added:"5"` // nil if the node has not responded
+	InEffect *pushdapi.Setting `json:"in_effect,omitempty"` // nil if the node has not responded
 }
 
 func explainScopes(f *app.Fleet, c *cli.Context) error {

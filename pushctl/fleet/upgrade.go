@@ -120,7 +120,7 @@ func replicaBehind(was, is *pushdapi.Stats) bool {
 		return s.Inbox != nil && s.Inbox.State != nil &&
 			slices.ContainsFunc(s.Inbox.State.Replicas, func(r pushdapi.ReplicaState) bool { return r.Node == s.Node && r.InSync })
 	}
-	return is.Checked && hasReplica(was) && inSync(was) && !inSync(is)
+	return hasReplica(was) && inSync(was) && !inSync(is)
 }
 
 // awaitStore returns when a node has its store open again, and its replica has caught up. Upgrading

@@ -60,7 +60,4 @@ func TestUpgradeAndRestartWaitUntilTheReplicaIsInSync(t *testing.T) {
 	f(stats(true), stats(false), true)
 	f(stats(true), stats(true), false)
 	f(stats(false), stats(false), false)
-	was, downgraded := stats(true), stats(true)
-	downgraded.Checked, downgraded.Inbox.State = false, nil
-	f(was, downgraded, false)
 }

@@ -13,8 +13,8 @@ type SchedReport struct {
 	Threads []Thread `json:"threads"` // largest total first
 	Hist    []Bar    `json:"hist"`
 
-	QuotaCores float64 `json:"quota_cores,omitempty" added:"8"`       // of the process's control groups
-	Throttled  float64 `json:"throttled_seconds,omitempty" added:"8"` // by that quota, during the probe
+	QuotaCores float64 `json:"quota_cores,omitempty"`       // of the process's control groups
+	Throttled  float64 `json:"throttled_seconds,omitempty"` // by that quota, during the probe
 }
 
 // Thread is the waits of one thread.

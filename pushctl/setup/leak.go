@@ -23,8 +23,8 @@ const gatewayRights = "A gateway can read and erase every user's messages, and h
 type revocation struct {
 	Revoked string `json:"revoked"`
 	// Gateways have joined with the token. They are in the fleet unless they are retired or Removed is set.
-	Gateways []joinedGateway `json:"gateways,omitempty" added:"8"`
-	Removed  bool            `json:"removed,omitempty" added:"8"`
+	Gateways []joinedGateway `json:"gateways,omitempty"`
+	Removed  bool            `json:"removed,omitempty"`
 }
 
 type joinedGateway struct {

@@ -38,7 +38,7 @@ type restoreResult struct {
 	Created time.Time                 `json:"created"`
 	Tokens  *keeperapi.RestoredTokens `json:"tokens,omitempty"`
 	DryRun  bool                      `json:"dry_run,omitempty"`
-	All     bool                      `json:"all" added:"9"` // the API tokens, knobs and configuration are restored too
+	All     bool                      `json:"all"` // the API tokens, knobs and configuration are restored too
 }
 
 func (r *restoreResult) lines() (lines []string) {

@@ -80,10 +80,10 @@ type hostResult struct {
 	Backups    string `json:"backups,omitempty"` // the timer's directory
 	Passphrase string `json:"passphrase_file,omitempty"`
 
-	Spare bool   `json:"spare,omitempty" added:"6"` // its keeper is on standby
-	Shard string `json:"shard,omitempty" added:"6"`
+	Spare bool   `json:"spare,omitempty"` // its keeper is on standby
+	Shard string `json:"shard,omitempty"`
 
-	Gateway bool `json:"gateway,omitempty" added:"7"`
+	Gateway bool `json:"gateway,omitempty"`
 
 	region string // the other replicas of its shard belong there too
 }

@@ -27,9 +27,9 @@ type placed struct {
 	Copied  storebackup.Counts `json:"copied"`
 	Seconds float64            `json:"seconds"` // of the move
 
-	DryRun bool `json:"dry_run,omitempty" added:"6"`
+	DryRun bool `json:"dry_run,omitempty"`
 	// Final has what a finished move makes impossible for good. It is empty if the prefix was already placed.
-	Final []string `json:"final,omitempty" added:"6"`
+	Final []string `json:"final,omitempty"`
 }
 
 // finalEffects returns the value of placed.Final.

@@ -16,7 +16,7 @@ const soon = 300
 func Advice(s *pushdapi.Stats, drain []TopRow) []string {
 	var lines []string
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
-	for _, p := range health.Problems(s) {
+	for _, p := range s.Problems {
 		lines = append(lines, ProblemAdvice(&p))
 	}
 	if n, at := willCap(drain); n > 0 {

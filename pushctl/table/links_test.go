@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/health"
 )
 
 func TestStatsTellOfLinks(t *testing.T) {
@@ -27,12 +28,14 @@ func TestSlowLinksAreNamed(t *testing.T) {
 }
 
 func TestWhoCannotReachItsNeighboursIsNotCalledHealthy(t *testing.T) {
+	noStore := []pushdapi.Problem{{Code: pushdapi.ProblemStoreUnavailable, Message: "the store is not open"}}
 	for want, s := range map[string]*pushdapi.Stats{
-		"no store":                 {Inbox: &pushdapi.Inbox{}},
-		"7 since start, 2 refused": {Inbox: &pushdapi.Inbox{Stored: 7, Refused: 2}},
+		"no store":                 {Inbox: &pushdapi.Inbox{}, Problems: noStore},
+		"7 since start, 2 refused": {Inbox: &pushdapi.Inbox{Stored: 7, Refused: 2}, Problems: noStore},
 		"link silent":              {Links: []pushdapi.Link{{Silent: true}}},
 		"back end fails":           {Events: &pushdapi.Events{Failing: "it answers 500"}},
 	} {
+		s.Problems = health.Evaluate(s)
 		if got := strings.Join(Stats(s, false, Style{}), "\n"); !strings.Contains(got, want) || strings.Contains(got, "healthy") {
 			t.Errorf("no %q in\n%s", want, got)
 		}

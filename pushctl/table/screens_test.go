@@ -8,6 +8,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/diagnosis/column"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/health"
 )
 
 func TestEstimate(t *testing.T) {
@@ -30,6 +31,7 @@ func TestAdvice(t *testing.T) {
 	}
 	f := func(s pushdapi.Stats, rows []TopRow, want string) {
 		t.Helper()
+		s.Problems = health.Evaluate(&s)
 		if got := strings.Join(Advice(&s, rows), "|"); got != want {
 			t.Errorf("Advice = %q, want %q", got, want)
 		}
@@ -59,6 +61,7 @@ func TestAdvice(t *testing.T) {
 func TestHealth(t *testing.T) {
 	f := func(s pushdapi.Stats, want string) {
 		t.Helper()
+		s.Problems = health.Evaluate(&s)
 		if got, _ := Health(&s); got != want {
 			t.Errorf("Health = %q, want %q", got, want)
 		}

@@ -64,7 +64,7 @@ func verdict(s *pushdapi.Stats, counts func(pushdapi.Problem) bool) (string, Mar
 	if s.State != "" && s.State != "serving" {
 		return Safe(s.State), Warn
 	}
-	for _, p := range health.Problems(s) {
+	for _, p := range s.Problems {
 		if counts(p) {
 			return Safe(p.Summary), stateMark(p.Severity)
 		}

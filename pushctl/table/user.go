@@ -18,7 +18,7 @@ type Whereabouts struct {
 	User          string                `json:"user"`
 	Online        bool                  `json:"online"`
 	BarredSeconds float64               `json:"barred_seconds,omitempty"`
-	Revocations   []pushdapi.Revocation `json:"revocations,omitempty" added:"9"`
+	Revocations   []pushdapi.Revocation `json:"revocations,omitempty"`
 	Nodes         []pushdapi.UserInfo   `json:"nodes"` // that know the user
 	// UnansweredNodes are those of which nothing is known.
 	UnansweredNodes []string `json:"unanswered_nodes,omitempty"`

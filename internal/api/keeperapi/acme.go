@@ -18,7 +18,7 @@ type ACMEStatus struct {
 	Busy    bool     `json:"busy,omitempty"`       // an order is due or in progress
 	Error   string   `json:"error,omitempty"`      // why orders have failed
 	// Names has the recorded domains, and then the other names of the fleet's certificates.
-	Names []DomainStatus `json:"names,omitempty" added:"5"`
+	Names []DomainStatus `json:"names,omitempty"`
 }
 
 // DomainStatus compares one name with the record.

@@ -14,7 +14,7 @@ type FleetExport struct {
 	Tokens       []Token       `json:"tokens"`
 	Hosts        []FormerHost  `json:"hosts,omitempty"`
 	// Gateways says that the fleet has gateways or a join token for them. A restore brings back neither.
-	Gateways bool `json:"gateways,omitempty" added:"8"`
+	Gateways bool `json:"gateways,omitempty"`
 }
 
 // Export reads a keeper's own copy of the state. Only its Unix socket serves this call.

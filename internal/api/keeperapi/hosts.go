@@ -49,8 +49,8 @@ type HandOverRequest struct {
 
 // HandOver is the response to a HandOverRequest.
 type HandOver struct {
-	Pending []string `json:"pending"`                     // the steps that have not finished
-	Blocked string   `json:"blocked,omitempty" added:"7"` // see HostStatus
+	Pending []string `json:"pending"`           // the steps that have not finished
+	Blocked string   `json:"blocked,omitempty"` // see HostStatus
 }
 
 // LeaveRequest records a removal, which the keepers carry out once spare hosts have taken over.

@@ -14,7 +14,7 @@ type Peer struct {
 	// StoreCreated is passed on for nodes of releases 0.3.0 and 0.4.0, which use the oldest store that they see.
 	StoreCreated int64 `json:"store_created_ms,omitempty"`
 	// Gateway is set by the keepers for the node of a host in the state HostGateway, and by a node with LabelRole.
-	Gateway bool `json:"gateway,omitempty" added:"8"`
+	Gateway bool `json:"gateway,omitempty"`
 	// Linked is set while the node can exchange messages with at least one other node.
 	Linked bool `json:"linked,omitempty"`
 	// Key is the public key of the node's connections, once the fleet has begun to rotate its secret.
@@ -68,7 +68,7 @@ type Peers struct {
 	// Record is nil from keepers of release 0.4.0 and earlier.
 	Record *Stores `json:"store_record,omitempty"`
 	// OnGateway is set by a node from its own entry in List.
-	OnGateway bool `json:"on_gateway,omitempty" added:"8"`
+	OnGateway bool `json:"on_gateway,omitempty"`
 	// Current is set by a node once the keepers have sent a list with its own process. Until then, Record may be outdated.
 	Current bool `json:"-"`
 	// Placement is nil in a fleet that has neither added a shard nor pinned a prefix.

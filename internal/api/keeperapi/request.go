@@ -56,7 +56,7 @@ type Backup struct {
 type RestoreRequest struct {
 	Backup
 	Ask
-	Gateways bool `json:"gateways,omitempty" added:"8"` // from FleetExport, if the restore creates the fleet
+	Gateways bool `json:"gateways,omitempty"` // from FleetExport, if the restore creates the fleet
 }
 
 // Ask is what every change carries beside itself.
@@ -94,7 +94,7 @@ type Answer struct {
 	// SkippedItems are the configuration items that a restore left unchanged, because a node refused the backup's version.
 	SkippedItems []Refusal `json:"skipped_items,omitempty"`
 	// Warnings come from the keepers, and from the nodes that were asked before the commit.
-	Warnings []Warning `json:"warnings,omitempty" added:"5"`
+	Warnings []Warning `json:"warnings,omitempty"`
 }
 
 // Warning describes what a change does on some nodes that an operator may not expect, such as cutting off clients.
@@ -122,7 +122,7 @@ type Delta struct {
 	Acts  string `json:"acts,omitempty"`
 	Risk  string `json:"risk,omitempty"`
 	// Item compares the documents, if the knob is a configuration item.
-	Item *ItemChange `json:"item,omitempty" added:"5"`
+	Item *ItemChange `json:"item,omitempty"`
 }
 
 // ItemChange has the lines, without secrets, that a new version of an item removes and adds; each at most NamesMax.
@@ -200,7 +200,7 @@ type NodeInfo struct {
 	Current bool    `json:"current"`
 	Drift   []Drift `json:"drift,omitempty"`
 
-	HostState HostState `json:"host_state,omitempty" added:"7"`
+	HostState HostState `json:"host_state,omitempty"`
 }
 
 // StoppedNode is one that took its leave.
@@ -209,7 +209,7 @@ type StoppedNode struct {
 	Version string `json:"version,omitempty"`
 	At      Time   `json:"at_ms"`
 
-	HostState HostState `json:"host_state,omitempty" added:"7"`
+	HostState HostState `json:"host_state,omitempty"`
 }
 
 // HealthStopped is the Health of a node that took its leave.
@@ -245,8 +245,8 @@ type RolloutInfo struct {
 	Baseline string        `json:"baseline,omitempty"` // the guard's figures on untouched nodes, medians
 
 	// Only the leader that has watched the rollout knows these.
-	Compared string `json:"compared,omitempty" added:"7"` // such as "unserved 26 %, other nodes 0.1 %"
-	Unjudged string `json:"unjudged,omitempty" added:"7"` // why harm to users may have gone unnoticed
+	Compared string `json:"compared,omitempty"` // such as "unserved 26 %, other nodes 0.1 %"
+	Unjudged string `json:"unjudged,omitempty"` // why harm to users may have gone unnoticed
 }
 
 // RolloutNode is one node that a rollout has reached.
@@ -285,18 +285,18 @@ type Status struct {
 	ACME         *ACMEStatus           `json:"acme,omitempty"`         // from the leader; nil without a domain or certificate
 	HostProblems
 
-	UnknownVariables []string `json:"unknown_variables,omitempty" added:"6"` // begin with KEEPER_, but are not settings; at most 32
+	UnknownVariables []string `json:"unknown_variables,omitempty"` // begin with KEEPER_, but are not settings; at most 32
 
 	// Hosts counts the hosts of a fleet from pushctl init, without shadows. Only the leader knows Spares, which are the
 	// spare hosts that could take over now.
-	Hosts  int      `json:"hosts,omitempty" added:"6"`
-	Spares []string `json:"spare_hosts,omitempty" added:"6"`
+	Hosts  int      `json:"hosts,omitempty"`
+	Spares []string `json:"spare_hosts,omitempty"`
 
-	HostStates []HostStatus `json:"host_states,omitempty" added:"7"` // by name
+	HostStates []HostStatus `json:"host_states,omitempty"` // by name
 	// GatewayTokenExpires is when the last usable join token for gateways expires, or 0 if there is none.
-	GatewayTokenExpires Time `json:"gateway_token_expires_ms,omitempty" added:"7"`
+	GatewayTokenExpires Time `json:"gateway_token_expires_ms,omitempty"`
 	// UsesGateways is set while gateways have joined with a token, and for a week after their retirement or a restore.
-	UsesGateways bool `json:"uses_gateways,omitempty" added:"8"`
+	UsesGateways bool `json:"uses_gateways,omitempty"`
 }
 
 // DiskLow is the room in bytes below which a keeper may soon take no change: a

@@ -55,9 +55,9 @@ type Beat struct {
 	// Used are the tokens that let somebody in last, by name, at most UsedMax.
 	Used map[string]TokenUse `json:"used,omitempty"`
 	// Harms are what rollouts compare.
-	Harms []Harm `json:"harms,omitempty" added:"7"`
+	Harms []Harm `json:"harms,omitempty"`
 	// Problems are those that pushctl status shows for the node.
-	Problems []Problem `json:"problems,omitempty" added:"8"`
+	Problems []Problem `json:"problems,omitempty"`
 }
 
 // Problem is a problem of a node, as far as rollouts need to know it.
@@ -75,7 +75,7 @@ type Harm struct {
 	Usual float64 `json:"usual,omitempty"` // the ratio over about the last minute
 	Text  string  `json:"text,omitempty"`  // what happens to most of them, such as "lose messages"
 	// Incident says that the node is part of an open incident, so the share and Usual are not its normal state.
-	Incident bool `json:"incident,omitempty" added:"8"`
+	Incident bool `json:"incident,omitempty"`
 
 	// Sketches of Part and Of, by which a user on several nodes counts once. Only HarmUnserved of all applications has them.
 	Victims []uint32 `json:"victims,omitempty"`

@@ -18,7 +18,7 @@ type Stores struct {
 	Supersedes bool    `json:"supersedes,omitempty"`
 	Shards     []Store `json:"shards,omitempty"` // by name
 	// Losses has the latest reports of StoreOffer.Loss, oldest first.
-	Losses []Loss `json:"losses,omitempty" added:"6"`
+	Losses []Loss `json:"losses,omitempty"`
 }
 
 // Loss records that a replaced directory may have confirmed messages after its replacement.
@@ -107,7 +107,7 @@ type StoreOffer struct {
 	// Complete is the Store.Sealed or Replica.Filling after which the replica has had every confirmed message.
 	Complete uint64 `json:"complete,omitempty"`
 	// Loss identifies messages that the node may have confirmed in a replaced directory, until Stores.Losses has it.
-	Loss string `json:"loss,omitempty" added:"6"`
+	Loss string `json:"loss,omitempty"`
 }
 
 // HasLoss reports whether Losses has an ID. s may be nil.

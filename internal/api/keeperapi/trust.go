@@ -43,7 +43,7 @@ type FleetSettings struct {
 	JWTAudience string `json:"jwt_audience,omitempty"`
 	JWTIssuer   string `json:"jwt_issuer,omitempty"`
 	// Drill marks a fleet that tests a backup. It has the original's configuration, and must not act on it outside itself.
-	Drill bool `json:"drill,omitempty" added:"9"`
+	Drill bool `json:"drill,omitempty"`
 }
 
 // Applicant is a machine that joins. It makes its token and its private keys itself, and sends neither.
@@ -65,7 +65,7 @@ type Invitation struct {
 	// Creator is set by the keepers. It is nil if not all of them supported command version 6 at the time.
 	Creator *Creator `json:"creator,omitempty"`
 	// Gateway invites any number of gateways.
-	Gateway bool `json:"gateway,omitempty" added:"7"`
+	Gateway bool `json:"gateway,omitempty"`
 }
 
 // ID names a join token in lists. It reveals nothing of the secret.
@@ -85,7 +85,7 @@ type JoinToken struct {
 	Shadow  bool     `json:"shadow,omitempty"`
 	Expires Time     `json:"expires_ms"`
 	Creator *Creator `json:"creator,omitempty"`
-	Gateway bool     `json:"gateway,omitempty" added:"7"`
+	Gateway bool     `json:"gateway,omitempty"`
 }
 
 // Founding creates a fleet with its first host.
@@ -122,9 +122,9 @@ type Enrolled struct {
 	Retired      string `json:"retired,omitempty"` // see CA.Retired
 	// BackupPassphrase is only for a host with a keeper. It is empty if each host of the fleet has its own.
 	BackupPassphrase string `json:"backup_passphrase,omitempty"`
-	Gateway          bool   `json:"gateway,omitempty" added:"7"`
+	Gateway          bool   `json:"gateway,omitempty"`
 	// KeysReplaced says that the item "token_keys" has replaced the keys in Settings, which may have leaked.
-	KeysReplaced bool `json:"keys_replaced,omitempty" added:"8"`
+	KeysReplaced bool `json:"keys_replaced,omitempty"`
 }
 
 // The programs of a host that have a certificate.
@@ -146,8 +146,8 @@ type Bundle struct {
 	// Tokens are the operators' tokens, without their secrets. Only a shadow gets them this way, because it has no session.
 	Tokens []Token `json:"tokens,omitempty"`
 	// AskAfterMS is when a PartStandby asks again. BackupPassphrase comes with its certificate; see Enrolled.
-	AskAfterMS       int64  `json:"ask_after_ms,omitempty" added:"6"`
-	BackupPassphrase string `json:"backup_passphrase,omitempty" added:"6"`
+	AskAfterMS       int64  `json:"ask_after_ms,omitempty"`
+	BackupPassphrase string `json:"backup_passphrase,omitempty"`
 }
 
 // RenewRequest asks for a Bundle, and confirms the installed one.
@@ -187,16 +187,16 @@ type RemoveRequest struct {
 // Removal is the response to a RemoveRequest.
 type Removal struct {
 	Node     string   `json:"node"`
-	Keeper   bool     `json:"keeper"`                    // it ran a keeper, which was removed too
-	Warnings []string `json:"warnings,omitempty"`        // access that the keepers cannot revoke
-	Store    string   `json:"store,omitempty" added:"5"` // the effect on the message store
+	Keeper   bool     `json:"keeper"`             // it ran a keeper, which was removed too
+	Warnings []string `json:"warnings,omitempty"` // access that the keepers cannot revoke
+	Store    string   `json:"store,omitempty"`    // the effect on the message store
 	// Parts names what the machine runs, and Effects has a sentence for each consequence. A repeated removal has neither.
-	Parts   []string `json:"parts,omitempty" added:"5"`
-	Effects []string `json:"effects,omitempty" added:"5"`
+	Parts   []string `json:"parts,omitempty"`
+	Effects []string `json:"effects,omitempty"`
 	// Successor is the spare host that takes over the keeper.
-	Successor string `json:"successor,omitempty" added:"6"`
+	Successor string `json:"successor,omitempty"`
 	// Leaving names the hosts whose removals are under way. A running member takes turns with them.
-	Leaving []string `json:"leaving,omitempty" added:"7"`
+	Leaving []string `json:"leaving,omitempty"`
 }
 
 // LoadReplicaStalled is 1 in the Beat.Load of a node whose replica cannot write or is not in sync.
@@ -226,16 +226,16 @@ type HostInfo struct {
 	UpToDate bool   `json:"up_to_date"` // it has confirmed the current Bundle.Revision
 	// Shadow marks a host for mirrored traffic. It has a certificate, but gets neither a session nor the fleet secret.
 	Shadow bool      `json:"shadow,omitempty"`
-	State  HostState `json:"state,omitempty" added:"7"`
+	State  HostState `json:"state,omitempty"`
 	// JoinToken is the ID of the token with which a gateway has joined.
-	JoinToken string `json:"join_token,omitempty" added:"8"`
+	JoinToken string `json:"join_token,omitempty"`
 }
 
 // Trust describes a fleet's CA, hosts and rotations. It holds no secret. A fleet that was not made
 // with pushctl init has only Secret and Removed.
 type Trust struct {
 	// RetiredGateways have left the fleet, but still know its secret. Only Name, Address and JoinToken are set.
-	RetiredGateways []HostInfo `json:"retired_gateways,omitempty" added:"8"`
+	RetiredGateways []HostInfo `json:"retired_gateways,omitempty"`
 
 	Name      string     `json:"name,omitempty"`
 	Roots     string     `json:"roots,omitempty"`

@@ -33,7 +33,7 @@ type Held struct {
 	Revision uint64 `json:"revision"`
 	Guard    string `json:"guard,omitempty"`
 	Rollout  string `json:"rollout,omitempty"`
-	Intended bool   `json:"intended,omitempty" added:"6"` // see RolloutStart
+	Intended bool   `json:"intended,omitempty"` // see RolloutStart
 	Deadline Time   `json:"deadline_ms,omitempty"`
 	// Then is what follows, each from the Deadline of the one before on, so
 	// that a node can go back with every keeper dead. The last has no
@@ -177,7 +177,7 @@ type RolloutStart struct {
 	ForMS   int64    `json:"for_ms,omitempty"`
 	IfRev   *uint64  `json:"if_rev,omitempty"`
 	// Intended keeps the rollout running although it hurts users.
-	Intended bool `json:"intended,omitempty" added:"6"`
+	Intended bool `json:"intended,omitempty"`
 }
 
 // RolloutMove advances a rollout or ends it.
@@ -228,7 +228,7 @@ type Rollout struct {
 	EndedBy  string            `json:"ended_by,omitempty"`
 	EndWhy   string            `json:"end_why,omitempty"`
 	EndedAt  Time              `json:"ended_ms,omitempty"`
-	Intended bool              `json:"intended,omitempty" added:"6"` // see RolloutStart
+	Intended bool              `json:"intended,omitempty"` // see RolloutStart
 }
 
 // WhyUntried begins the EndWhy of a rollout that the keepers abort because its nodes have left or have no users.

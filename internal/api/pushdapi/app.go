@@ -13,5 +13,5 @@ type App struct {
 	Events      *Events           `json:"events,omitempty"`   // nil without a back end of its own
 	Webhooks    *Events           `json:"webhooks,omitempty"` // in the format of a foreign protocol; nil without them
 
-	Service *Service `json:"service,omitempty" added:"6"`
+	Service *Service `json:"service,omitempty"`
 }

@@ -43,9 +43,9 @@ type ConnRow struct {
 	UnackedBytes   int64   `json:"unacked_bytes,omitempty"`
 	UnackedSeconds float64 `json:"unacked_seconds,omitempty"`
 
-	Lost float64 `json:"lost,omitempty" added:"6"` // messages per second; see Service
+	Lost float64 `json:"lost,omitempty"` // messages per second; see Service
 
-	SilentSeconds float64 `json:"silent_seconds,omitempty" added:"7"` // for how long the client has not answered
+	SilentSeconds float64 `json:"silent_seconds,omitempty"` // for how long the client has not answered
 }
 
 // WaitingBytes returns the bytes in the queue, the kernel and the network.
@@ -139,11 +139,11 @@ type Conn struct {
 	Cause          Cause   `json:"cause"`
 	Labels
 
-	Service *Service `json:"service,omitempty" added:"6"`
-	Harms   []Harm   `json:"harms,omitempty" added:"6"` // empty while the connection is served
+	Service *Service `json:"service,omitempty"`
+	Harms   []Harm   `json:"harms,omitempty"` // empty while the connection is served
 
 	// TimeoutSeconds is about the time until the node closes a connection that stays silent.
-	TimeoutSeconds float64 `json:"timeout_seconds,omitempty" added:"7"`
+	TimeoutSeconds float64 `json:"timeout_seconds,omitempty"`
 }
 
 // ConnTLS is what client and node have agreed on.
@@ -210,8 +210,8 @@ type ClosedRow struct {
 	Groups []string `json:"groups,omitempty"` // at most 32
 
 	// Refused is set if the client never got a session. ClaimedUser is the unverified user that such a client named.
-	Refused     bool   `json:"refused,omitempty" added:"5"`
-	ClaimedUser string `json:"claimed_user,omitempty" added:"5"`
+	Refused     bool   `json:"refused,omitempty"`
+	ClaimedUser string `json:"claimed_user,omitempty"`
 }
 
 // TraceEvent is one line of trace.

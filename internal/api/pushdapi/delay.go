@@ -48,5 +48,5 @@ func (s *Stats) OwnLatency() Quantiles {
 	if s.LocalLatency != nil {
 		return *s.LocalLatency
 	}
-	return s.Latency // release 0.2.0 measures nothing else
+	return s.Latency
 }

@@ -57,7 +57,7 @@ type Erased struct {
 	Nodes    []ErasedNode `json:"nodes"`
 	// ExternalStore is set if the store is an external NATS, whose disks the nodes cannot overwrite.
 	ExternalStore   bool     `json:"external_store,omitempty"`
-	UnansweredNodes []string `json:"unanswered_nodes,omitempty" added:"9"` // those that are not NodeErased
+	UnansweredNodes []string `json:"unanswered_nodes,omitempty"` // those that are not NodeErased
 }
 
 // Wiped says how far deleted data is gone from the disks.

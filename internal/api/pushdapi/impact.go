@@ -15,14 +15,14 @@ type Impact struct {
 	Incidents []Incident `json:"incidents,omitempty"` // the largest share first
 	Notices   []Incident `json:"notices,omitempty"`   // changes without evidence of harm
 
-	Acknowledged []Incident `json:"acknowledged,omitempty" added:"6"` // which still last
+	Acknowledged []Incident `json:"acknowledged,omitempty"` // which still last
 
-	UsualSilent float64 `json:"usual_silent,omitempty" added:"7"` // the usual share of silent users, from 0 to 1
+	UsualSilent float64 `json:"usual_silent,omitempty"` // the usual share of silent users, from 0 to 1
 
-	LockedOut int64 `json:"locked_out,omitempty" added:"8"` // users who cannot get in or keep returning in vain; an estimate
-	Unwatched bool  `json:"unwatched,omitempty" added:"8"`  // no node has tried a test login at a public URL for a minute
+	LockedOut int64 `json:"locked_out,omitempty"` // users who cannot get in or keep returning in vain; an estimate
+	Unwatched bool  `json:"unwatched,omitempty"`  // no node has tried a test login at a public URL for a minute
 
-	TestLogins map[string]bool `json:"test_logins,omitempty" added:"8"` // whether the latest one has passed, by URL or domain
+	TestLogins map[string]bool `json:"test_logins,omitempty"` // whether the latest one has passed, by URL or domain
 }
 
 // Incident is one way in which the users of one application are not served.
@@ -40,15 +40,15 @@ type Incident struct {
 	Next    string   `json:"next,omitempty"`  // the command to run next
 	Nodes   []string `json:"nodes,omitempty"` // that have counted the failures; empty for the fleet as a whole
 
-	Ack *Acknowledged `json:"ack,omitempty" added:"6"`
+	Ack *Acknowledged `json:"ack,omitempty"`
 
 	// Cohort names the users who fare worse than the others, such as "network 203.0.113.0/24". Compared has the shares.
-	Cohort   string `json:"cohort,omitempty" added:"7"`
-	Compared string `json:"compared,omitempty" added:"7"`
+	Cohort   string `json:"cohort,omitempty"`
+	Compared string `json:"compared,omitempty"`
 
 	// Together counts the users of this incident and all others who are silent or unserved beyond the usual. It is 0
 	// unless they are clearly more than Users. Share then refers to them.
-	Together int64 `json:"together,omitempty" added:"8"`
+	Together int64 `json:"together,omitempty"`
 }
 
 // Acknowledged says who has acknowledged an incident, and how large the incident was then.

@@ -151,9 +151,9 @@ type Bucket struct {
 	WaitSeconds float64 `json:"wait_seconds"` // the longest
 	RTTSeconds  float64 `json:"rtt_seconds"`  // the longest
 
-	Lost float64 `json:"lost,omitempty" added:"6"`
+	Lost float64 `json:"lost,omitempty"`
 
-	Silent int64 `json:"silent,omitempty" added:"7"` // connections whose client does not answer
+	Silent int64 `json:"silent,omitempty"` // connections whose client does not answer
 }
 
 // Bucket returns the sums for a single connection.

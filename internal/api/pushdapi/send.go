@@ -64,7 +64,7 @@ type PublishResult struct {
 	Done  bool   `json:"done,omitempty"`  // last line; counts are of the whole stream
 
 	// Isolated says, with results=each, that the message is unreachable because this node is cut off from most others.
-	Isolated bool `json:"isolated,omitempty" added:"8"`
+	Isolated bool `json:"isolated,omitempty"`
 }
 
 // UserInfo is the answer to GET /v1/users/{u}.
@@ -80,7 +80,7 @@ type UserInfo struct {
 	// BarredSeconds is how long the user is still to stay away.
 	BarredSeconds float64 `json:"barred_seconds,omitempty"`
 	// Revocations are those that have not been lifted, the latest first.
-	Revocations []Revocation `json:"revocations,omitempty" added:"9"`
+	Revocations []Revocation `json:"revocations,omitempty"`
 	// DroppedBy counts messages to the user that were dropped before they were
 	// routed to a connection, by reason, as long as the node remembers.
 	DroppedBy map[string]uint64 `json:"dropped_by,omitempty"`
@@ -124,7 +124,7 @@ type InboxRow struct {
 type Follows struct {
 	Groups []string `json:"groups"` // that the user follows, wherever it connects
 	// UnansweredNodes may not have applied a change yet.
-	UnansweredNodes []string `json:"unanswered_nodes,omitempty" added:"5"`
+	UnansweredNodes []string `json:"unanswered_nodes,omitempty"`
 }
 
 // Members is the answer to GET /v1/groups/{group}/members: who is in a group by

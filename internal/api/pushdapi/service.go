@@ -25,7 +25,7 @@ type Service struct {
 	Unserved int64         `json:"unserved,omitempty"` // the part of Users that is not served now; an estimate above 64
 	Totals   ServiceTotals `json:"totals,omitzero"`
 
-	Silent int64 `json:"silent,omitempty" added:"7"` // the part of Users whose clients do not answer; from a sample
+	Silent int64 `json:"silent,omitempty"` // the part of Users whose clients do not answer; from a sample
 }
 
 // ServiceTotals are the counters of a Service, since the last start or upgrade.

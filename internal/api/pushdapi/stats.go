@@ -87,10 +87,10 @@ type Stats struct {
 
 	// DedupShortSeconds is the age at which a message ID was forgotten, if the table of IDs has overflowed during the
 	// last dedup.window.
-	DedupShortSeconds float64 `json:"dedup_short_seconds,omitempty" added:"9"`
+	DedupShortSeconds float64 `json:"dedup_short_seconds,omitempty"`
 
 	// Revocations is the number of entries in the node's record of revocations.
-	Revocations int64 `json:"revocations,omitempty" added:"9"`
+	Revocations int64 `json:"revocations,omitempty"`
 
 	// PastConnections repeats the connections in Series, with a count for every 10 s of the last minutes. The
 	// newest count is last. The key is an application, or "" for the node.
@@ -100,19 +100,19 @@ type Stats struct {
 
 	Backup BackupAge `json:"backup,omitzero"`
 
-	Impact *Impact `json:"impact,omitempty" added:"5"` // of the whole fleet; nil before the first assessment
+	Impact *Impact `json:"impact,omitempty"` // of the whole fleet; nil before the first assessment
 	// Fleet says whether the node is set up to exchange messages with other nodes: FleetOn or FleetOff.
-	Fleet string `json:"fleet,omitempty" added:"5"`
+	Fleet string `json:"fleet,omitempty"`
 
-	PublishWaiting int64 `json:"publish_waiting,omitempty" added:"5"` // requests that wait for a publish budget
+	PublishWaiting int64 `json:"publish_waiting,omitempty"` // requests that wait for a publish budget
 
-	UnknownVariables []string `json:"unknown_variables,omitempty" added:"6"` // begin with PUSHD_, but are not settings; at most 32
-	Service          *Service `json:"service,omitempty" added:"6"`           // of all applications
+	UnknownVariables []string `json:"unknown_variables,omitempty"` // begin with PUSHD_, but are not settings; at most 32
+	Service          *Service `json:"service,omitempty"`           // of all applications
 
-	Logins    *Logins `json:"logins,omitempty" added:"8"`
-	GroupsMax int64   `json:"groups_max,omitempty" added:"8"` // the knob groups.max
+	Logins    *Logins `json:"logins,omitempty"`
+	GroupsMax int64   `json:"groups_max,omitempty"` // the knob groups.max
 
-	Work teewire.Work `json:"work,omitzero" added:"8"` // for the comparison of a shadow with production
+	Work teewire.Work `json:"work,omitzero"` // for the comparison of a shadow with production
 }
 
 // The values of Stats.Fleet.
@@ -150,7 +150,7 @@ type Inbox struct {
 	Paced uint64 `json:"paced,omitempty" help:"Writes that were admitted at a limited rate, because the heap was nearly full."`
 
 	// ReadWaitSeconds is the age of the oldest unanswered request for stored messages, in any shard.
-	ReadWaitSeconds float64 `json:"read_wait_seconds,omitempty" added:"5"`
+	ReadWaitSeconds float64 `json:"read_wait_seconds,omitempty"`
 
 	// With several shards, the totals are those of all shards. The other fields describe Shard, which is that of
 	// the node's replica; "" is the main shard.
@@ -294,7 +294,7 @@ type TLS struct {
 	Expires    time.Time         `json:"expires"`           // of the certificate that ends first
 	Failing    string            `json:"failing,omitempty"` // why new files of certificates are not in use
 
-	LastQuarter time.Time `json:"last_quarter,omitzero" added:"5"` // when the first certificate has a quarter of its lifetime left
+	LastQuarter time.Time `json:"last_quarter,omitzero"` // when the first certificate has a quarter of its lifetime left
 }
 
 // Connections counts open connections.
@@ -356,7 +356,7 @@ type Process struct {
 	StandstillMax     float64 `json:"standstill_max_seconds"` // the longest of the last 10 to 20 s
 	StandstillPercent float64 `json:"standstill_percent_10s"` // of the last 10 to 20 s
 	Goroutines        int     `json:"goroutines"`
-	LogLinesLost      uint64  `json:"log_lines_lost,omitempty" added:"5"` // since this process started
+	LogLinesLost      uint64  `json:"log_lines_lost,omitempty"` // since this process started
 	VoluntarySwitch   uint64  `json:"voluntary_switches"`
 	FDs               int64   `json:"fds"`
 	FDMax             int64   `json:"fd_max"`

@@ -27,7 +27,7 @@ type Totals struct {
 
 	RetainedEvicted uint64 `json:"retained_evicted,omitempty"` // last values that retain.bytes_max discarded before they expired
 
-	Unstored uint64 `json:"unstored,omitempty" added:"5" record:"unstored" metric:"pushd_unstored_total" help:"Stored messages to a user or group that were refused, because the fleet had no store."`
+	Unstored uint64 `json:"unstored,omitempty" record:"unstored" metric:"pushd_unstored_total" help:"Stored messages to a user or group that were refused, because the fleet had no store."`
 }
 
 // TotalCounters are the counters in Totals.

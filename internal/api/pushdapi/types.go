@@ -73,7 +73,7 @@ type Version struct {
 	Node    string `json:"node"`
 	Place   *Place `json:"place,omitempty"` // nil from a program that does not say
 	// Replaced says whether another file has been installed at the path of a node's binary.
-	Replaced *bool `json:"replaced,omitempty" added:"8"`
+	Replaced *bool `json:"replaced,omitempty"`
 }
 
 // Error is every error body of the APIs.

@@ -40,7 +40,7 @@ type Watched struct {
 
 	Store *WatchedStore `json:"store,omitempty"` // nil if the node has no position in a store
 
-	WaitSeconds float64 `json:"wait_seconds,omitempty" added:"6"` // the highest age of its current messages; see ConnRow.Wait
+	WaitSeconds float64 `json:"wait_seconds,omitempty"` // the highest age of its current messages; see ConnRow.Wait
 }
 
 // WatchedStore is the node's progress, at the end, in the shard that stores the user's messages.

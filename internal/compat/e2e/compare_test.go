@@ -62,7 +62,7 @@ func (c columns) differences(now columns) (found []string) {
 			found = append(found, fmt.Sprintf("column %s is gone", name))
 		case position != i && !moved:
 			moved = true
-			found = append(found, fmt.Sprintf("moved column %s from %d to %d; give a new field the tag \"added\"", name, i+1, position+1))
+			found = append(found, fmt.Sprintf("moved column %s from %d to %d; list the released columns in pushctl/app/columns.txt", name, i+1, position+1))
 		}
 	}
 	return found
@@ -131,7 +131,7 @@ func TestOnlyAdditionsAreNoDifference(t *testing.T) {
 	f(documents("{\"id\":1}\n{\"id\":2}"), documents("{\"id\":2}\n{\"id\":1}"), "out[0].id was 1, and is 2; out[1].id was 2, and is 1")
 	f(documents("text\n{}\n"), documents("other text\n"), "out was [{}], and is []")
 	f(columns{"a", "b"}, columns{"a", "b", "c"}, "")
-	f(columns{"a", "b"}, columns{"a", "c", "b"}, `moved column b from 2 to 3; give a new field the tag "added"`)
+	f(columns{"a", "b"}, columns{"a", "c", "b"}, `moved column b from 2 to 3; list the released columns in pushctl/app/columns.txt`)
 	f(columns{"a", "pos.x", "b"}, columns{"a", "pos.y", "pos.z", "b"}, "")
 	f(columns{"a", "b"}, columns{"a"}, "column b is gone")
 }

@@ -38,8 +38,7 @@ type ID struct {
 
 func (id ID) String() string { return strings.TrimSpace(id.Kind + " " + id.Name) }
 
-// proxy returns the address of a cohort that is a network of one address. A proxy has no kind of its own, because
-// nodes of release 0.7.0 would judge such a kind by a lower threshold.
+// proxy returns the address of a cohort that is a network of one address.
 func (id ID) proxy() (addr netip.Addr, ok bool) {
 	if id.Kind != Network {
 		return addr, false

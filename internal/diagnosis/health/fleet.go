@@ -56,10 +56,10 @@ type Finding struct {
 	pushdapi.Problem
 	Where []string `json:"where,omitempty"`
 
-	Effect   bool   `json:"effect,omitempty" added:"5"`    // it is an effect on users, and part of an Impact
-	CausedBy string `json:"caused_by,omitempty" added:"5"` // the code of the problem that it likely follows from
+	Effect   bool   `json:"effect,omitempty"`    // it is an effect on users, and part of an Impact
+	CausedBy string `json:"caused_by,omitempty"` // the code of the problem that it likely follows from
 	// Changes are the events that may have caused it, the most likely first. Judge leaves them empty.
-	Changes []timeline.Entry `json:"changes,omitempty" added:"5"`
+	Changes []timeline.Entry `json:"changes,omitempty"`
 }
 
 func finding(message string, where ...string) Finding {
@@ -82,7 +82,9 @@ func (v *View) relayed() (all []*pushdapi.Stats) {
 	for i := range v.Nodes {
 		n := &v.Nodes[i]
 		if n.Stats == nil && n.ExhaustedQuota > 0 {
-			all = append(all, &pushdapi.Stats{Node: n.Name, HealthInput: pushdapi.HealthInput{ExhaustedQuota: n.ExhaustedQuota}})
+			s := &pushdapi.Stats{Node: n.Name, HealthInput: pushdapi.HealthInput{ExhaustedQuota: n.ExhaustedQuota}}
+			s.Problems = Evaluate(s)
+			all = append(all, s)
 			continue
 		}
 		silent[n.Name] = n.Stats == nil
@@ -90,7 +92,7 @@ func (v *View) relayed() (all []*pushdapi.Stats) {
 	for _, s := range v.answered() {
 		if n := s.Neighbor; n != nil && silent[n.Node] {
 			delete(silent, n.Node)
-			all = append(all, &pushdapi.Stats{Node: n.Node, At: n.At, Problems: n.Problems, Checked: true})
+			all = append(all, &pushdapi.Stats{Node: n.Node, At: n.At, Problems: n.Problems})
 		}
 	}
 	return all
@@ -109,7 +111,7 @@ func (v *View) listedAsDead() (all []*pushdapi.Stats) {
 		}
 		lost := pushdapi.Problem{Code: problemKeeperLost, Message: "the node responds, but the keepers get no heartbeat from it, so changes to knobs, tokens and nodes may not arrive"}
 		ruleOf(Rules(), lost.Code).describe(&lost)
-		all = append(all, &pushdapi.Stats{Node: n.Stats.Node, Problems: []pushdapi.Problem{lost}, Checked: true})
+		all = append(all, &pushdapi.Stats{Node: n.Stats.Node, Problems: []pushdapi.Problem{lost}})
 	}
 	return all
 }
@@ -146,7 +148,7 @@ func findings(v *View) []Finding {
 	at := map[string]int{}
 	assessed := v.assessed() != nil
 	for _, s := range slices.Concat(v.answered(), v.relayed(), v.listedAsDead()) {
-		for _, p := range Problems(s) {
+		for _, p := range s.Problems {
 			// A node repeats the fleet's incidents.
 			if r := ruleOf(rules, p.Code); r != nil && r.OfImpact() && assessed {
 				continue

@@ -178,9 +178,14 @@ func TestStoreReport(t *testing.T) {
 	}
 	f("ok: 3 of 3 replicas in sync, 1.0 MB of 4.0 GB; gw-1 leader true; gw-2 follower true; gw-3 follower true", func(*View) {})
 	f("critical: 2 of 3 replicas in sync, 1.0 MB of 4.0 GB; gw-1 leader true; gw-2 follower true; gw-3 follower false", func(v *View) {
-		v.Nodes[2].Stats.StoreDisk.Failed, v.Nodes[2].Stats.Checked = true, false
+		v.Nodes[2].Stats.StoreDisk.Failed = true
+		v.Nodes[2].Stats.Problems = Evaluate(v.Nodes[2].Stats)
 	})
-	f("critical: no leader is responding; gw-1 unknown false", each(func(s *stats) { s.Checked, s.Inbox = false, &pushdapi.Inbox{Stores: []pushdapi.Store{{Node: "gw-1"}}} }))
+	f("critical: no leader is responding; gw-1 unknown false", each(func(s *stats) {
+		s.Inbox = &pushdapi.Inbox{Stores: []pushdapi.Store{{Node: "gw-1"}}}
+		s.Problems = []pushdapi.Problem{{Code: pushdapi.ProblemStoreUnavailable, Message: "the store is not responding"}}
+		s.Problems = Evaluate(s)
+	}))
 	f("unknown: available to 3 of 3 nodes; they do not report replicas", each(func(s *stats) { s.Inbox.State = nil }))
 	f("ok: ", each(func(s *stats) { s.Inbox = nil }))
 	f("unknown: no node is responding", func(v *View) { v.Nodes = nil })

@@ -32,7 +32,8 @@ func TestWaitingLoginsAreSummedForTheFleet(t *testing.T) {
 	v := soundFleet(3)
 	for i := range v.Nodes {
 		s := v.Nodes[i].Stats
-		s.Checked, s.Logins = false, &pushdapi.Logins{Deferred: 1000, Rate: 100, ExpectedSeconds: float64(10 + i)}
+		s.Logins = &pushdapi.Logins{Deferred: 1000, Rate: 100, ExpectedSeconds: float64(10 + i)}
+		s.Problems = Evaluate(s)
 	}
 	r := Judge(v)
 	if len(r.Problems) != 1 || !strings.HasPrefix(r.Problems[0].Message, "3,000 users are waiting to log in, which should take about 12 s at 300/s") {

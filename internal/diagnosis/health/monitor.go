@@ -59,18 +59,14 @@ func (m *Monitor) Check(s *pushdapi.Stats) {
 	m.since = since
 }
 
-// Problems returns the problems of a node, the most serious first. For a node of an earlier
-// release, which does not evaluate the rules, it evaluates those that need no history.
-func Problems(s *pushdapi.Stats) []pushdapi.Problem {
-	if s.Checked {
-		return s.Problems
-	}
+// Evaluate returns the problems that a single sample shows, however long they have lasted.
+func Evaluate(s *pushdapi.Stats) []pushdapi.Problem {
 	return evaluate(Rules(), s, nil, func(*Rule, *pushdapi.Problem) bool { return true })
 }
 
 // Has reports whether a node has one of these problems.
 func Has(s *pushdapi.Stats, codes ...string) bool {
-	return slices.ContainsFunc(Problems(s), func(p pushdapi.Problem) bool { return slices.Contains(codes, p.Code) })
+	return slices.ContainsFunc(s.Problems, func(p pushdapi.Problem) bool { return slices.Contains(codes, p.Code) })
 }
 
 func evaluate(rules []Rule, s, before *pushdapi.Stats, report func(*Rule, *pushdapi.Problem) bool) (all []pushdapi.Problem) {

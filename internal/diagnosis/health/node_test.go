@@ -191,9 +191,6 @@ func TestOnlyAGatewayWithAWorkingStoreNeedsAForwarder(t *testing.T) {
 			t.Errorf("%s: %s", name, message)
 		}
 	}
-	if old := (&stats{Node: "gw-2", Inbox: &pushdapi.Inbox{Ready: true, Stores: stores}}); Problems(old) != nil {
-		t.Errorf("a node of release 0.2.0: %+v", Problems(old))
-	}
 }
 
 func TestProblemIsHeldBackAndKeepsItsStartTime(t *testing.T) {
@@ -227,17 +224,6 @@ func TestCounterProblemEnds(t *testing.T) {
 	}
 }
 
-func TestNodeOfAnEarlierReleaseIsJudgedByTheObserver(t *testing.T) {
-	s := sound("gw-2", noon())
-	s.Inbox.Ready, s.TLS.Expires = false, noon()
-	if got := codes(Problems(s)); got != "store_unavailable certificate_expired" {
-		t.Errorf("got %q", got)
-	}
-	if s.Checked = true; Problems(s) != nil {
-		t.Error("the observer overrules a node that evaluates the rules")
-	}
-}
-
 func TestDropsLeadToACommandThatShowsThem(t *testing.T) {
 	for reason, want := range map[string]string{"overflow": "pushctl top --by drops", "unreachable": "pushctl stats", "link_full": "pushctl stats",
 		"store": "pushctl store", "disconnect": "pushctl closed"} {
@@ -261,7 +247,7 @@ func TestStoppingIsAProblemOnlyIfItTakesTooLong(t *testing.T) {
 		}
 		s.At = s.At.Add(3 * time.Second)
 		m.Check(s)
-		if got := Problems(s); codes(got) != want || want != "" && !strings.Contains(got[0].Message, text) {
+		if got := s.Problems; codes(got) != want || want != "" && !strings.Contains(got[0].Message, text) {
 			t.Errorf("after %v s: %+v", closingSeconds, got)
 		}
 	}

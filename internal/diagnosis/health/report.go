@@ -36,21 +36,21 @@ type Report struct {
 	// Changes are the events that may have caused the problems, the oldest first. Judge leaves them empty.
 	Changes []timeline.Entry `json:"changes,omitempty"`
 	// Risks deserve attention, but do not change the state.
-	Risks []string `json:"risks,omitempty" added:"5"`
+	Risks []string `json:"risks,omitempty"`
 	// Impacts have the applications whose users are not served, the worst first. Problems has their effects too.
-	Impacts []Impact `json:"impacts,omitempty" added:"5"`
+	Impacts []Impact `json:"impacts,omitempty"`
 	// Notices are changes without evidence of harm. They do not change the state.
-	Notices []pushdapi.Incident `json:"notices,omitempty" added:"5"`
+	Notices []pushdapi.Incident `json:"notices,omitempty"`
 	// Acknowledged are the incidents that still last, but do not change the state.
-	Acknowledged []pushdapi.Incident `json:"acknowledged,omitempty" added:"6"`
+	Acknowledged []pushdapi.Incident `json:"acknowledged,omitempty"`
 	// Service is the sum of all nodes that measure it.
-	Service *pushdapi.Service `json:"service,omitempty" added:"6"`
+	Service *pushdapi.Service `json:"service,omitempty"`
 	// Survives says which further loss of a host a fleet from pushctl init would survive. It does not change the state.
-	Survives string `json:"survives,omitempty" added:"6"`
+	Survives string `json:"survives,omitempty"`
 	// UsualSilent is the share of the users who are usually silent, from 0 to 1.
-	UsualSilent float64 `json:"usual_silent,omitempty" added:"7"`
+	UsualSilent float64 `json:"usual_silent,omitempty"`
 	// LockedOut counts the users who cannot get in. Service counts only connected users.
-	LockedOut int64 `json:"locked_out,omitempty" added:"8"`
+	LockedOut int64 `json:"locked_out,omitempty"`
 }
 
 // Component sums up one part of the fleet.
@@ -132,7 +132,7 @@ func unseen(v *View) []string {
 		if s.State == "starting" {
 			starting = append(starting, s.Node)
 		}
-		if opensStore(s) && !slices.ContainsFunc(Problems(s), func(p pushdapi.Problem) bool { return p.Component == Store }) {
+		if opensStore(s) && !slices.ContainsFunc(s.Problems, func(p pushdapi.Problem) bool { return p.Component == Store }) {
 			opening = append(opening, s.Node)
 		}
 	}

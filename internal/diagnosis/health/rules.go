@@ -119,7 +119,7 @@ func Rules() []Rule {
 		rule("cpu_short", Nodes, warning, "short of cpu", "pushctl pprof profile", "SchedulerLatency").onNode(0, cpuShort),
 
 		rule(pushdapi.ProblemNATSUnreachable, Links, critical, "no NATS", "pushctl stats", "NodeProblem"),
-		rule(pushdapi.ProblemStoreUnavailable, Store, critical, "no store", "pushctl store", "StoreUnavailable").onNode(0, storeNotReady).withCause(replicasUnreachable),
+		rule(pushdapi.ProblemStoreUnavailable, Store, critical, "no store", "pushctl store", "StoreUnavailable").withCause(replicasUnreachable),
 		rule("store_full", Store, critical, "store full", "pushctl inbox", "InboxFull").onNode(0, storeFull),
 		rule("store_disk_failed", Store, critical, "store disk full", "pushctl store", "StoreDiskFull").onNode(short, storeDiskFailed),
 		rule(pushdapi.ProblemStoreUnused, Store, warning, "store not in use", "", "StoreNeedsAttention"),

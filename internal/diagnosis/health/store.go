@@ -6,11 +6,6 @@ import (
 	"slices"
 )
 
-// storeNotReady covers nodes of release 0.2.0, which do not report store_unavailable themselves.
-func storeNotReady(s, before *pushdapi.Stats) string {
-	return when(before == nil && s.Inbox != nil && !s.Inbox.Ready, "stored messages are refused: the store is not responding")
-}
-
 func storeFull(s, before *pushdapi.Stats) string {
 	if s.Inbox == nil || before == nil || before.Inbox == nil {
 		return ""

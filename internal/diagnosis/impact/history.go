@@ -19,7 +19,7 @@ const (
 // The kinds of series, beside the requests of package pushdapi.
 const (
 	kindConnections = "connections"         // a level, not a count
-	kindOnline      = pushdapi.SeriesOnline // connected users, likewise; releases up to 0.5.0 count only connections
+	kindOnline      = pushdapi.SeriesOnline // connected users, likewise
 	kindLogin       = "login"               // sessions other than polls
 	kindEntry       = "entry"               // messages published through a node
 	kindPublished   = "published"

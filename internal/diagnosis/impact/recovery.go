@@ -19,7 +19,7 @@ func (a *assessment) recovered(e *entry) bool {
 		return e.Proven >= e.Needed
 	}
 	effect := effectOf(e.ID.Kind)
-	if effect == nil { // the incident of a cohort, or a fall that release 0.6.0 took for an incident
+	if effect == nil { // the incident of a cohort
 		return !slices.ContainsFunc(a.cohorts.Outages, func(o cohort.Outage) bool { return keyOfCohort(o.ID) == e.ID })
 	}
 	if !e.Quiet || slices.ContainsFunc(a.cohorts.Outages, func(o cohort.Outage) bool { return o.Calm == 0 && o.String() == e.Cohort }) {

@@ -22,7 +22,7 @@ type Reading struct {
 	Series []pushdapi.Series `json:"series"`
 	Closed bool              `json:"closed,omitempty"` // the node takes no clients, as after a drain
 
-	Cohorts  cohort.Table   `json:"cohorts,omitzero"` // releases up to 0.6.0 have none
+	Cohorts  cohort.Table   `json:"cohorts,omitzero"`
 	Attempts lockout.Report `json:"attempts"`
 }
 

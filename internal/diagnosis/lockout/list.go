@@ -71,16 +71,13 @@ func (l List) Select(all Report, serves func(user uint32) bool) Report {
 }
 
 // Next returns the list after one more step. sources counts the clients of an application that were refused in the last
-// 30 s. The list is empty while a node of an earlier release may admit users unnoticed.
+// 30 s.
 func (l List) Next(reports []Report, sources func(app string) float64) List {
 	merged := Report{}
 	for app := range l {
 		merged[app] = Attempts{}
 	}
 	for _, report := range reports {
-		if report == nil {
-			return nil
-		}
 		for app, own := range report {
 			merged[app] = Attempts{max(merged[app].Sample, own.Sample), append(merged[app].All, own.All...)}
 		}
@@ -154,7 +151,7 @@ func (u *users) resample(reported Attempts, limit int) {
 func (l List) Forgotten(next List) List {
 	forgotten := List{}
 	for app, u := range l {
-		u.Entries = slices.DeleteFunc(slices.Clone(u.Entries), func(e entry) bool { return !e.isRefusal() || next != nil && e.Idle < refusalSteps })
+		u.Entries = slices.DeleteFunc(slices.Clone(u.Entries), func(e entry) bool { return !e.isRefusal() || e.Idle < refusalSteps })
 		forgotten[app] = u
 	}
 	return forgotten

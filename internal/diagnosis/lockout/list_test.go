@@ -126,10 +126,3 @@ func TestOneNameFromManySourcesStaysWithinTheLimit(t *testing.T) {
 		t.Errorf("the log has %d attempts", n)
 	}
 }
-
-func TestEarlierReleaseEmptiesTheList(t *testing.T) {
-	reports := []Report{{"": {All: []Attempt{refusal(1)}}}, nil}
-	if got := List(nil).Next(reports, func(string) float64 { return 1 }); got != nil {
-		t.Errorf("got %v", got)
-	}
-}

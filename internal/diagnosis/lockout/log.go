@@ -42,7 +42,7 @@ func (a *Attempt) identity() identity {
 	return identity{cmp.Or(a.Source, a.User), a.Position, a.isRefusal()}
 }
 
-// Report has a node's recent attempts for each application. It is nil for releases up to 0.7.0.
+// Report has a node's recent attempts for each application.
 type Report map[string]Attempts
 
 // Attempts has all recent attempts of a sample of an application's users.

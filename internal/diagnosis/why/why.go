@@ -132,7 +132,7 @@ type Verdict struct {
 	Missing    []Missing       `json:"missing,omitempty"`
 	Try        []pushdapi.Hint `json:"try,omitempty"`
 
-	AgeSeconds float64 `json:"age_seconds,omitempty" added:"6"` // of the messages when they arrive; 0 if they are on time
+	AgeSeconds float64 `json:"age_seconds,omitempty"` // of the messages when they arrive; 0 if they are on time
 }
 
 // From where on scores decide.

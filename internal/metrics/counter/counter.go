@@ -11,7 +11,6 @@ package counter
 import (
 	"fmt"
 	"reflect"
-	"strconv"
 	"strings"
 	"sync/atomic"
 	"unsafe"
@@ -24,7 +23,6 @@ type Counter[T any] struct {
 	Metric string // in /metrics; empty if the counter has no metric
 	Unit   string
 	Help   string
-	Added  int // 6 if it is new in release 0.6, and 0 up to release 0.4; orders the CSV columns
 
 	offset uintptr
 }
@@ -49,14 +47,12 @@ func Of[T any]() Set[T] {
 		if name == "" || field.Type.Kind() != reflect.Uint64 {
 			panic(fmt.Sprintf("counter: the field %s must be a uint64 with a JSON name", field.Name))
 		}
-		added, _ := strconv.Atoi(field.Tag.Get("added")) // 0 without the tag
 		set = append(set, Counter[T]{
 			Name:   name,
 			Record: field.Tag.Get("record"),
 			Metric: field.Tag.Get("metric"),
 			Unit:   field.Tag.Get("unit"),
 			Help:   help,
-			Added:  added,
 			offset: field.Offset,
 		})
 	}

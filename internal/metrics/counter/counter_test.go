@@ -7,7 +7,7 @@ import (
 
 type totals struct {
 	Ready   bool   `json:"ready"`
-	Sent    uint64 `json:"sent" record:"out" metric:"sent_total" unit:"B" added:"5" help:"Bytes sent."`
+	Sent    uint64 `json:"sent" record:"out" metric:"sent_total" unit:"B" help:"Bytes sent."`
 	Waiting uint64 `json:"waiting"`
 	Lost    uint64 `json:"lost,omitempty" help:"Messages lost."`
 }
@@ -19,7 +19,7 @@ func TestDeclarationsAreRead(t *testing.T) {
 	}
 	sent := set[0]
 	sent.offset = 0
-	if want := (Counter[totals]{Name: "sent", Record: "out", Metric: "sent_total", Unit: "B", Help: "Bytes sent.", Added: 5}); sent != want {
+	if want := (Counter[totals]{Name: "sent", Record: "out", Metric: "sent_total", Unit: "B", Help: "Bytes sent."}); sent != want {
 		t.Errorf("got %+v, want %+v", sent, want)
 	}
 	got := map[string]uint64{}

@@ -206,7 +206,7 @@ type Certificate struct {
 	// EndsWithCA is set if the keepers cannot extend the certificate, because their CA expires too.
 	EndsWithCA bool `json:"ends_with_ca,omitempty"`
 	// LastQuarter is when the last quarter of the lifetime begins. It is zero for a CA, and from earlier releases.
-	LastQuarter time.Time `json:"last_quarter,omitzero" added:"5"`
+	LastQuarter time.Time `json:"last_quarter,omitzero"`
 }
 
 // LastQuarter returns when a certificate has a quarter of its lifetime left. ACME clients renew it before then.

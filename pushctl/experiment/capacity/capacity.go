@@ -43,10 +43,10 @@ type Step struct {
 	Generator Generator `json:"generator"`
 	Probes    *Probes   `json:"probes,omitempty"` // only if the goal was missed
 
-	Logins   float64 `json:"logins_per_second" added:"8"`
-	LoginP99 float64 `json:"login_p99_seconds" added:"8"`
+	Logins   float64 `json:"logins_per_second"`
+	LoginP99 float64 `json:"login_p99_seconds"`
 
-	StoreP99 float64 `json:"store_write_p99_seconds" added:"8"`
+	StoreP99 float64 `json:"store_write_p99_seconds"`
 
 	production, shadow fidelity.Span
 }
@@ -68,7 +68,7 @@ type Probes struct {
 	GC      *GC      `json:"gc,omitempty"`
 	Missing []string `json:"missing,omitempty"`
 
-	Work []workkind.Share `json:"work,omitempty" added:"8"`
+	Work []workkind.Share `json:"work,omitempty"`
 }
 
 // Site is a function and its share of the lock waits or of the CPU time.
@@ -95,10 +95,10 @@ type Report struct {
 	Stopped string   `json:"stopped,omitempty"` // why the search ended early
 	Notes   []string `json:"notes,omitempty"`
 
-	Differing []report.Difference `json:"differing_knobs,omitempty" added:"5"`
+	Differing []report.Difference `json:"differing_knobs,omitempty"`
 
-	Check *fidelity.Check `json:"check,omitempty" added:"8"` // of the shadow against production, at about 1x
-	Storm *Storm          `json:"storm,omitempty" added:"8"`
+	Check *fidelity.Check `json:"check,omitempty"` // of the shadow against production, at about 1x
+	Storm *Storm          `json:"storm,omitempty"`
 }
 
 func (s *Step) memoryShare() float64 { return ratio(s.Memory, s.MemoryLimit) }

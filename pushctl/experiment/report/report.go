@@ -50,11 +50,11 @@ type Report struct {
 	Restored []Knob   `json:"restored,omitempty"`
 	Notes    []string `json:"notes,omitempty"`
 
-	Differing []Difference `json:"differing_knobs,omitempty" added:"5"`
-	Rollout   string       `json:"rollout,omitempty" added:"5"` // the command that applies the recommended trial
+	Differing []Difference `json:"differing_knobs,omitempty"`
+	Rollout   string       `json:"rollout,omitempty"` // the command that applies the recommended trial
 
-	Check *fidelity.Check `json:"check,omitempty" added:"8"` // of the control, or the only shadow, against production
-	Work  []Work          `json:"work,omitempty" added:"8"`  // only with --control
+	Check *fidelity.Check `json:"check,omitempty"` // of the control, or the only shadow, against production
+	Work  []Work          `json:"work,omitempty"`  // only with --control
 }
 
 // Difference is a knob in which a shadow differs from production, although it is not being tried.
@@ -90,7 +90,7 @@ type Settings struct {
 	File    string   `json:"file,omitempty"`  // replayed, instead of a node
 	Speed   float64  `json:"speed,omitempty"` // of a file
 
-	Method verdict.Method `json:"method,omitempty" added:"5"` // empty before release 0.5.0
+	Method verdict.Method `json:"method,omitempty"` // empty before release 0.5.0
 }
 
 // Knob is a setting of the shadow.

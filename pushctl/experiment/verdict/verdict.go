@@ -66,7 +66,7 @@ type Metric struct {
 	Exact bool `json:"-"`
 	// Messages marks a count of the clients' messages. Side by side, its exact totals are compared. A pass must rule
 	// out that it is worse.
-	Messages bool `json:"messages,omitempty" added:"6"`
+	Messages bool `json:"messages,omitempty"`
 	// Stalls is the number of windows in which a stall of the machine may explain a difference in Messages.
 	Stalls int `json:"-"`
 	// PerOffered marks a cost per offered message. Side by side, both arms have the control's denominator.
@@ -157,8 +157,8 @@ type Effect struct {
 	Threshold  float64 `json:"threshold,omitempty"` // smallest change that matters
 
 	// Exact totals have no interval. They are shares of Owed messages, and differ by Difference messages.
-	Owed       float64 `json:"owed,omitempty" added:"6"`
-	Difference float64 `json:"difference,omitempty" added:"6"`
+	Owed       float64 `json:"owed,omitempty"`
+	Difference float64 `json:"difference,omitempty"`
 }
 
 // Verdict is the judgement of an experiment.
@@ -173,6 +173,6 @@ type Verdict struct {
 	Settled  bool     `json:"settled,omitempty"`   // the queues have stopped growing
 	Certain  bool     `json:"certain,omitempty"`   // the experiment can stop
 
-	Harm        bool `json:"harm,omitempty" added:"6"`        // Result is Fail, because clients are served worse
-	Unexercised bool `json:"unexercised,omitempty" added:"6"` // a shadow cannot exercise a tried knob
+	Harm        bool `json:"harm,omitempty"`        // Result is Fail, because clients are served worse
+	Unexercised bool `json:"unexercised,omitempty"` // a shadow cannot exercise a tried knob
 }

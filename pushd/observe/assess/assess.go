@@ -136,7 +136,7 @@ func (a *Assessor) round(ctx context.Context) {
 		for _, peer := range peers {
 			var reading impact.Reading
 			if json.Unmarshal(answers[peer], &reading) != nil || reading.Node != peer {
-				complete = false // it is stalled, or of an earlier release
+				complete = false // it is stalled
 				continue
 			}
 			readings = append(readings, reading)

@@ -18,13 +18,12 @@ import (
 // A figure in one of the lists of this file is in /metrics, in records and in /v1/stats, and guards can
 // use it. A new counter in pushdapi.Totals or pushdapi.Inbox needs no line here.
 
-// node lists the figures of the node itself; what people look at first stands
-// first.
+// The recorded figures are the columns of pushctl rec export, in the order node, kernel, appendix. Add a new one to
+// the end of appendix, so that it moves no column.
+
+// node lists the figures of the node itself, the most important first.
 func node() []Figure {
-	loops := slices.Concat(conns(), messages(), addedTotals(), measure(), queues(), times(), handshakes(), logins())
-	for i := range loops {
-		loops[i].ofLoops = true
-	}
+	loops := ofLoops(conns(), messages(), queues(), times(), handshakes())
 	silent := peak(level("loops.silent", "pushd_loops_silent", "", "Event loops that did not respond in time; their metrics are missing.", func(s *Sample) int { return len(s.SilentLoop) }))
 	return slices.Concat(loops, []Figure{silent}, state(), process(), goRuntime(), recorder(), tee(), engine(), inbox(), store(), links(), partitions(), lastValues(), backEnd(), outcomes(), problems(), fleetWide())
 }
@@ -33,14 +32,32 @@ func totals() []Figure {
 	return counters(pushdapi.TotalCounters, func(s *Sample) *pushdapi.Totals { return &s.Totals })
 }
 
-// released returns a counter of release 0.4.0, so that it keeps its place among the recorded fields.
-func released(name string) Figure {
+// appendix lists the figures that follow those of the kernel. It ends with the counters that no list names.
+func appendix() []Figure {
+	named := ofLoops([]Figure{counted("unstored")}, measure(), closures(push.CloseBusy.String()), logins())
+	placed := slices.Concat(node(), named)
+	return append(named, ofLoops(slices.DeleteFunc(totals(), func(f Figure) bool {
+		return slices.ContainsFunc(placed, func(other Figure) bool { return other.Name == f.Name && other.Metric == f.Metric })
+	}))...)
+}
+
+// ofLoops joins lists of figures that the event loops supply.
+func ofLoops(lists ...[]Figure) []Figure {
+	all := slices.Concat(lists...)
+	for i := range all {
+		all[i].ofLoops = true
+	}
+	return all
+}
+
+// counted returns the figure of a counter in pushdapi.Totals.
+func counted(name string) Figure {
 	all := totals()
 	return all[slices.IndexFunc(all, func(f Figure) bool { return f.Name == name })]
 }
 
-func addedTotals() []Figure {
-	return slices.DeleteFunc(totals(), func(f Figure) bool { return f.added == 0 })
+func closures(reasons ...string) []Figure {
+	return each("closed", "pushd_closed_total", "reason", "Connections closed, by reason.", reasons, func(s *Sample) map[string]uint64 { return s.ClosedBy })
 }
 
 func conns() []Figure {
@@ -53,18 +70,17 @@ func conns() []Figure {
 	for i := range byProto {
 		byProto[i].Kind = record.Gauge
 	}
-	closed := each("closed", "pushd_closed_total", "reason", "Connections closed, by reason.", push.CloseReasonNames(), func(s *Sample) map[string]uint64 { return s.ClosedBy })
-	closed[slices.Index(push.CloseReasonNames(), push.CloseBusy.String())].added = 8
+	closed := closures(slices.DeleteFunc(push.CloseReasonNames(), func(reason string) bool { return reason == push.CloseBusy.String() })...)
 	return slices.Concat([]Figure{
 		level("conns", "", "", "Connections open, unfinished handshakes included.", func(s *Sample) int64 { return s.Connections.Total }),
 		level("conns.handshaking", "pushd_connections_handshaking", "", "Connections whose handshake is not finished.", func(s *Sample) int64 { return s.Connections.Handshaking }),
 		level("conns.sampled", "", "", "Connections that a tee is mirroring.", func(s *Sample) int64 { return s.Connections.Sampled }),
 		level("users", "pushd_users", "", "Users with a connection.", func(s *Sample) int64 { return s.Users }),
 		level("groups", "pushd_groups", "", "Groups with a member.", func(s *Sample) int64 { return s.Groups }),
-		released("accepts"),
-		released("accept_errors"),
+		counted("accepts"),
+		counted("accept_errors"),
 		total("closed", "", "", "Connections closed.", func(s *Sample) uint64 { return sum(s.ClosedBy) }),
-		released("upgrades"),
+		counted("upgrades"),
 		level("knobs.revision", "pushd_knob_revision", "", "Knob changes on this node since it started.", func(s *Sample) uint64 { return s.KnobRevision }),
 		level("knobs.fleet_revision", "pushd_knob_fleet_revision", "", "Keeper revision that the node has applied; 0 without keepers.", func(s *Sample) uint64 { return s.Follow.Revision }),
 	}, byProto,
@@ -79,10 +95,10 @@ func messages() []Figure {
 		reasons = append(reasons, r.String())
 	}
 	return slices.Concat([]Figure{
-		released("published"), released("absent"), released("kept"), released("offered"), released("delivered"), released("received"),
-		released("bytes_out"), released("bytes_in"), released("writes"), released("write_stalls"), released("pings"), released("pings.saved"),
+		counted("published"), counted("absent"), counted("kept"), counted("offered"), counted("delivered"), counted("received"),
+		counted("bytes_out"), counted("bytes_in"), counted("writes"), counted("write_stalls"), counted("pings"), counted("pings.saved"),
 		total("pings.dead_seconds", "pushd_dead_seconds_total", "", "Total time for which connections were silent before the heartbeat timeout closed them.", func(s *Sample) float64 { return s.Totals.DeadSeconds }),
-		released("uplink_none"),
+		counted("uplink_none"),
 		total("drops", "", "", "Messages dropped for any reason.", func(s *Sample) uint64 { return sum(s.DroppedBy) }),
 	},
 		rates("published", "pushd_published_rate", "Messages accepted per second, decayed over the window.", func(s *Sample) pushdapi.Windows { return s.Published }),

@@ -33,9 +33,6 @@ type Figure struct {
 	// ofLoops have no right number while a loop is silent: a counter that goes
 	// back and forth would show as traffic that never was.
 	ofLoops bool
-	// added is 6 for a figure that is new in release 0.6, and 0 up to release 0.4. Records are ordered
-	// by it, because their fields are the columns of pushctl rec export.
-	added int
 }
 
 // stored is v as records hold it.
@@ -85,9 +82,7 @@ func total[T value](name, metric, unit, help string, get func(*Sample) T) Figure
 func counters[T any](declared counter.Set[T], of func(*Sample) *T) (all []Figure) {
 	for _, c := range declared {
 		if c.Record != "" || c.Metric != "" {
-			f := total(c.Record, c.Metric, c.Unit, c.Help, func(s *Sample) uint64 { return *c.In(of(s)) })
-			f.added = c.Added
-			all = append(all, f)
+			all = append(all, total(c.Record, c.Metric, c.Unit, c.Help, func(s *Sample) uint64 { return *c.In(of(s)) }))
 		}
 	}
 	return all

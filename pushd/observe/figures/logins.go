@@ -41,9 +41,6 @@ func logins() []Figure {
 		peak(level("logins.waiting", "pushd_logins_waiting", "", "Clients that wait for their turn to log in, including those that were told to return later.", func(s *Sample) int64 { return s.Logins.Waiting() })),
 		scaled(1e-3, peak(level("logins.oldest", "pushd_logins_oldest_seconds", "s", "Time for which the first queued login has waited.", func(s *Sample) float64 { return of(s).OldestSeconds }))),
 	}
-	for i := range recorded {
-		recorded[i].added = 8
-	}
 	ages := windows("logins.oldest", "pushd_logins_oldest_mean_seconds", "Wait of the first queued login, decayed over the window.", func(s *Sample) pushdapi.Windows { return of(s).Age })
 	for i := range ages {
 		ages[i].Unit = "s"

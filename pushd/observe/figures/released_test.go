@@ -8,30 +8,15 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/diagnosis/record"
-	"github.com/pushfleet/pushfleet/internal/metrics/counter"
 )
 
-// A counter without a place among the released fields needs the tag "added".
 func TestEveryCounterIsInTheCatalogue(t *testing.T) {
-	catalogue := node()
+	catalogue := slices.Concat(node(), appendix())
 	for _, counter := range totals() {
 		same := slices.DeleteFunc(slices.Clone(catalogue), func(f Figure) bool { return f.Field != counter.Field || f.Metric != counter.Metric })
 		if len(same) != 1 {
 			t.Errorf("the catalogue has the counter %s %s %d times", counter.Name, counter.Metric, len(same))
 		}
-	}
-}
-
-func TestNewCountersFollowThoseOfEarlierReleases(t *testing.T) {
-	type declared struct {
-		C uint64 `json:"c" record:"c" added:"6" help:"C."`
-		B uint64 `json:"b" record:"b" added:"5" help:"B."`
-		A uint64 `json:"a" record:"a" help:"A."`
-	}
-	catalogue := counters(counter.Of[declared](), nil)
-	sortByRelease(catalogue)
-	if got := catalogue[0].Name + catalogue[1].Name + catalogue[2].Name; got != "abc" {
-		t.Errorf("the order is %s, want abc", got)
 	}
 }
 

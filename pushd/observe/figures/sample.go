@@ -96,13 +96,8 @@ func New(c Config) *Taker {
 			at++
 		}
 	}
-	sortByRelease(t.catalogue)
+	t.catalogue = append(t.catalogue, appendix()...)
 	return t
-}
-
-// sortByRelease puts the figures of each release after those of the earlier releases.
-func sortByRelease(catalogue []Figure) {
-	slices.SortStableFunc(catalogue, func(a, b Figure) int { return a.added - b.added })
 }
 
 // Close closes the files of the kernel; who asks afterwards opens them again.
@@ -211,14 +206,9 @@ func (t *Taker) Fields() (all []record.Field) {
 	return all
 }
 
-// AddedFields is the number of fields at the end of Fields that release 0.4.0 did not record.
-func (t *Taker) AddedFields() (n int) {
-	for _, f := range t.catalogue {
-		if f.added > 0 && !f.Live {
-			n++
-		}
-	}
-	return n
+// AppendixFields is the number of fields at the end of Fields that follow those of the kernel.
+func AppendixFields() int {
+	return len(slices.DeleteFunc(appendix(), func(f Figure) bool { return f.Live }))
 }
 
 // Row puts the fields of a sample into v, which has room for them. before is

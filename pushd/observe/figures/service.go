@@ -159,9 +159,6 @@ func measure() []Figure {
 		total("lost", "pushd_lost_total", "", "Owed messages that were dropped, reported as a gap, or sent to a group that the client was refused.", func(s *Sample) uint64 { return serviceOf(s).Totals.Lost() }),
 		level("users.unserved", "pushd_unserved_users", "", "Connected users who lose messages, get them late or lack a subscription now.", func(s *Sample) int64 { return serviceOf(s).Unserved }),
 	}
-	for i := range all {
-		all[i].added = 6
-	}
 	states := []Figure{
 		level("", "pushd_served_users", "", "Connected users who are neither unserved nor silent.", func(s *Sample) int64 { return serviceOf(s).Served() }),
 		level("", "pushd_silent_users", "", "Connected users whose clients do not answer, such as sleeping phones.", func(s *Sample) int64 { return serviceOf(s).Silent }),

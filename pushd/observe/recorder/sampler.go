@@ -33,7 +33,7 @@ type sampler struct {
 
 func newSampler(t *figures.Taker) *sampler {
 	fields := t.Fields()
-	own := len(fields) - t.AddedFields()
+	own := len(fields) - figures.AppendixFields()
 	s := &sampler{taker: t, own: own, fields: slices.Insert(fields, own,
 		record.Field{Name: "recorder.time", Unit: "%", Kind: record.Counter, Scale: 1e-7, Help: "Time spent on recording, in % of one core, including waits."},
 		record.Field{Name: "recorder.took", Unit: "s", Kind: record.Peak, Scale: 1e-9, Help: "Time spent on the previous record."},
