@@ -15,7 +15,7 @@ import (
 func Delete(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "delete", Category: "change", Usage: "delete one message, or all of a user, a group or a prefix",
-		UsageText: "pushctl delete (--user USER | --group GROUP | --prefix PREFIX) (--id ID | --seq SEQ | --all)",
+		UsageText: "pushctl delete (--user U | --group G | --prefix P) (--id ID | --seq N | --all)",
 		Description: `The messages leave the store, replay and last values at once, and cause no gap. "pushctl wipe" shows when their bytes are gone from the disks. This cannot be undone. The exit code is 3 if a node has not confirmed the deletion.
 
   pushctl delete --group room:7 --id m-1

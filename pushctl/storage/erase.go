@@ -20,7 +20,8 @@ func Erase(e *app.Env) *cli.Command {
 		Description: `This command closes the connections of up to 1,000 users, and refuses their earlier tokens. It deletes their messages, the group messages whose "from" is one of them, their acknowledgements and their follows. It also removes them from jobs, replay buffers and the message history. The data is unreadable when the command succeeds, and "pushctl wipe" shows when its bytes are gone from the disks. This cannot be undone. Existing backups and recordings are not changed. The exit code is 3 if a node has not confirmed the erasure. It is safe to run the command again.
 
   pushctl erase u-88121 u-90210
-  pushctl erase u-88121 && pushctl wipe --now`,
+  pushctl erase u-88121
+  pushctl wipe --now`,
 		Action: e.On(1, pushdapi.EraseMax, func(o *app.Options, c *cli.Context) error {
 			node, err := oneNode(c.Context, o)
 			if err != nil {

@@ -18,13 +18,13 @@ func tiers() [][]rule {
 		{Logins, "gateway/session/handshake. gateway/auth. gateway/admission. gateway/reactor.(*Loop).accept " +
 			"gateway/session.(*Table).Open gateway/session.(*Table).release"},
 		{Heartbeats, "gateway/session/heartbeat."},
-		{Store, "store. store/ engine. engine/ github.com/nats-io/nats-server/v2/server.(*fileStore) github.com/nats-io/nats-server/v2/server.(*msgBlock) " +
+		{Store, "store. store/ github.com/nats-io/nats-server/v2/server.(*fileStore) github.com/nats-io/nats-server/v2/server.(*msgBlock) " +
 			"github.com/nats-io/nats-server/v2/server.(*stream) github.com/nats-io/nats-server/v2/server.(*jetStream) github.com/nats-io/nats-server/v2/server.(*raft)"},
 		{Monitoring, "observe/ api/admin. gateway/tap. meter/stall. runtime/pprof."},
 	}, {
 		{Delivery, "gateway/session/output. gateway/session/delivery. gateway/session.(*Table).Item"},
 		{Commands, "gateway/session/input."},
-		{Handshakes, "gateway/tlsconn.(*Conns).finish gateway/tlsconn.(*Conns).flight gateway/tlsconn.(*Conns).Admit gateway/tlsconn.(*Conns).greet"},
+		{Handshakes, "gateway/tlsconn.(*Conns).finish gateway/tlsconn.(*Conns).flight gateway/tlsconn.(*Conns).begin gateway/tlsconn.(*Conns).greet"},
 		{Scheduling, "gateway/reactor.(*Loop).wait"},
 		{Delivery, "gateway/session.(*Table).Turn gateway/reactor.(*Loop).takeItems"},
 		{Routing, "broker. broker/ cluster/ github.com/nats-io/"},
