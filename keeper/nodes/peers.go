@@ -126,6 +126,12 @@ const removedFor = 10 * 60 * 1000
 func (p *Peers) Follow(t *state.Trust, now keeperapi.Time) {
 	keys := keeperapi.Peers{Secret: t.Secret.Current, Accepted: t.Secret.Others(), SecretStep: t.Secret.Step, Origin: t.Origin, TrustRevision: t.Revision,
 		Leaving: t.Leaving()}
+	for name, host := range t.Hosts {
+		if host.Gateway == "" && !host.Shadow {
+			keys.Hosts = append(keys.Hosts, name)
+		}
+	}
+	slices.Sort(keys.Hosts)
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	remove := func(name string, at keeperapi.Time) {
@@ -147,7 +153,7 @@ func (p *Peers) Follow(t *state.Trust, now keeperapi.Time) {
 	}
 	slices.Sort(keys.Removed)
 	p.changed = p.changed || keys.Secret != p.keys.Secret || keys.SecretStep != p.keys.SecretStep || keys.TrustRevision != p.keys.TrustRevision ||
-		!slices.Equal(keys.Leaving, p.keys.Leaving)
+		!slices.Equal(keys.Leaving, p.keys.Leaving) || !slices.Equal(keys.Hosts, p.keys.Hosts)
 	p.keys, p.hosts = keys, t.Hosts
 }
 

@@ -17,6 +17,7 @@ import (
 type Server struct {
 	Node     string               // the name of this node
 	Others   Others               // nil if the node stands alone
+	Stopped  func() []string      // hosts that are down and expected back; set with Others
 	Dropped  func() []string      // former nodes that may still have clients; set with Others
 	Jobs     *jobs.Jobs           // set if the broker has a store
 	Dispatch *dispatch.Dispatcher // nil if no node is named to clients

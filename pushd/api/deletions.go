@@ -112,7 +112,7 @@ func (p *Server) deleteMessages(r *http.Request) (any, error) {
 	}
 	p.Revoked.add(what, access.Actor(r.Context()))
 	unanswered, err := p.Eraser.Delete(r.Context(), entry)
-	return pushdapi.Deleted{UnansweredNodes: unanswered}, err
+	return pushdapi.Deleted{UnansweredNodes: p.withStopped(r, unanswered)}, err
 }
 
 // checkDeletion wants the field all for more than one message, so that a missing id cannot delete a room.

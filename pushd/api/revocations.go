@@ -85,6 +85,7 @@ func (p *Server) removeMember(w http.ResponseWriter, r *http.Request, n names) {
 	p.serveEntry(w, r, "removed a member", revocation.Removal(n.user, n.group), p.broker.Router.Revocations.TTL(), func(r *http.Request, e revocation.Entry) (any, []string, error) {
 		left := p.broker.Revoke(e)
 		m := p.moveElsewhere(r, pushdapi.Moved{Connections: left.Kicked, Unanswered: left.Unanswered})
+		m.UnansweredNodes = p.withStopped(r, m.UnansweredNodes)
 		return m, m.UnansweredNodes, cmp.Or(p.endFollow(r, n), p.setMember(r, n, false))
 	})
 }
@@ -95,6 +96,16 @@ func (p *Server) liftRemoval(w http.ResponseWriter, r *http.Request, n names) {
 		m := p.moveElsewhere(r, pushdapi.Moved{})
 		return m, m.UnansweredNodes, nil
 	})
+}
+
+// withStopped adds the stopped hosts to the nodes that have not confirmed a revocation or deletion.
+func (p *Server) withStopped(r *http.Request, unanswered []string) []string {
+	if p.Stopped == nil || isFromNode(r) {
+		return unanswered
+	}
+	all := slices.Concat(unanswered, p.Stopped())
+	slices.Sort(all)
+	return slices.Compact(all)
 }
 
 // moveElsewhere repeats the request on the other nodes, and adds their counts.
@@ -179,6 +190,9 @@ func (p *Server) closeEverywhere(r *http.Request, e revocation.Entry) (any, []st
 		k = p.broker.Revoke(e)
 	}
 	k = p.kickElsewhere(r, k)
+	if e.Effect == revocation.Revoked {
+		k.UnansweredNodes = p.withStopped(r, k.UnansweredNodes)
+	}
 	return k, k.UnansweredNodes, nil
 }
 

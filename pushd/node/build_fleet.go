@@ -41,6 +41,7 @@ func (n *Node) buildRequests() {
 	}
 	n.catchUp = catchup.New(catchup.Config{Record: n.revocations, Peers: n.reachablePeers, Ask: asker.AskOne})
 	n.api.Others, n.api.Dropped = asker, n.member.Dropped
+	n.api.Stopped = n.member.Stopped
 	asker.Expected = n.member.Expected
 	n.member.Use(func(e *engine.Engine) func(context.Context) {
 		end, err := asker.Join(e.Transport)

@@ -61,6 +61,8 @@ type Peers struct {
 	Removed []string `json:"removed,omitempty"`
 	// Leaving names the hosts whose removal is in progress.
 	Leaving []string `json:"leaving,omitempty"`
+	// Hosts names the joined hosts that are neither gateways nor shadows, including those that are down.
+	Hosts []string `json:"hosts,omitempty"`
 	// TrustRevision is the Bundle.Revision that a host should have.
 	TrustRevision uint64 `json:"trust_revision,omitempty"`
 	// Stores has the shard of each store node, including those that are down and no longer in List.

@@ -222,7 +222,7 @@ func (p *Peers) publish(now keeperapi.Peers) {
 	same := now.Placement == old.Placement && now.Secret == old.Secret && now.SecretStep == old.SecretStep &&
 		now.TrustRevision == old.TrustRevision && now.Partial == old.Partial && maps.Equal(now.Stores, old.Stores) && slices.Equal(now.List, old.List) &&
 		now.Current == old.Current && now.OnGateway == old.OnGateway && slices.Equal(now.Removed, old.Removed) &&
-		slices.Equal(now.Leaving, old.Leaving) && reflect.DeepEqual(now.Record, old.Record)
+		slices.Equal(now.Leaving, old.Leaving) && slices.Equal(now.Hosts, old.Hosts) && reflect.DeepEqual(now.Record, old.Record)
 	if !same || len(dropped) != len(p.dropped) {
 		p.dropped = dropped
 		p.save(&now)

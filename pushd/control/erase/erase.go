@@ -71,6 +71,8 @@ type Config struct {
 	// Peers returns the names of the other nodes, and Ask the answer of one of them, or nil.
 	Peers func() []string
 	Ask   func(ctx context.Context, node, question string) []byte
+	// Stopped returns the hosts that are down and expected back. They are reported, but not asked.
+	Stopped func() []string
 	// Forget closes the connections of users on this node, and drops the users from its memory.
 	Forget func(ctx context.Context, users []string) error
 }
@@ -128,7 +130,7 @@ func (e *Eraser) Erase(ctx context.Context, users []string) (result pushdapi.Era
 		result.Follows += follows
 	}
 	responses = e.askAll(ctx, nodes, request{Users: users, Deleted: true}, responses)
-	for _, node := range unanswered {
+	for _, node := range slices.Concat(unanswered, e.Stopped()) {
 		responses[node] = nil
 	}
 	result.Complete, result.ExternalStore = true, e.External && len(shards) > 0

@@ -102,6 +102,9 @@ func (e *Eraser) describeWipe(ctx context.Context, latest int64, responses map[s
 	if err != nil {
 		return w, err
 	}
+	for _, node := range e.Stopped() {
+		responses[node] = nil
+	}
 	upto := latest
 	for _, b := range shards {
 		mark, err := b.Maintenance.Swept(ctx)

@@ -128,3 +128,20 @@ func (m *Member) Known() []string {
 	}
 	return nodes
 }
+
+// Stopped returns the hosts and store nodes that do not run at present, but that the keepers expect back. Such a
+// node has no clients, but its disk may have a replica. The result is sorted.
+func (m *Member) Stopped() []string {
+	if m.peers == nil {
+		return nil
+	}
+	others, _ := m.peers.Others()
+	running, _ := m.Expected()
+	excluded := slices.Concat(running, m.Dropped(), others.Removed, []string{m.c.Node.NodeName})
+	recorded := slices.Concat(others.Hosts, slices.Collect(maps.Keys(others.Stores)))
+	if m.c.Node.Fleet.NATS != "" { // the store's nodes hold no replicas, and may come and go
+		recorded = slices.Clone(others.Hosts)
+	}
+	slices.Sort(recorded)
+	return slices.DeleteFunc(slices.Compact(recorded), func(node string) bool { return slices.Contains(excluded, node) })
+}
