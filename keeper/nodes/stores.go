@@ -69,10 +69,7 @@ func (p *Peers) Observe(committed *keeperapi.Stores, t *state.Trust, connected f
 		f.Removed[name] = true
 	}
 	for _, name := range slices.Sorted(maps.Keys(p.all)) {
-		peer := p.all[name]
-		peer.Store = p.stores.offers[name]
-		n := storeplan.NodeOf(peer)
-		n.Silent = !connected(name)
+		n := storeplan.Node{Name: name, Shard: p.all[name].Shard, Silent: !connected(name), StoreOffer: p.stores.offers[name]}
 		if f.States[name] == keeperapi.HostGateway { // whatever its configuration says
 			n.StoreOffer = keeperapi.StoreOffer{}
 		}

@@ -11,22 +11,20 @@ type Peer struct {
 	Brings  bool   `json:"brings,omitempty"`  // it has messages from when it kept them alone, for the others to keep too: nobody may store any before
 	// Store is for the keepers' record, which decides the three fields above. Keepers do not pass it on.
 	Store StoreOffer `json:"store,omitzero"`
-	// StoreCreated is passed on for nodes of releases 0.3.0 and 0.4.0, which use the oldest store that they see.
-	StoreCreated int64 `json:"store_created_ms,omitempty"`
 	// Gateway is set by the keepers for the node of a host in the state HostGateway, and by a node with LabelRole.
 	Gateway bool `json:"gateway,omitempty"`
 	// Linked is set while the node can exchange messages with at least one other node.
 	Linked bool `json:"linked,omitempty"`
 	// Key is the public key of the node's connections, once the fleet has begun to rotate its secret.
 	Key string `json:"key,omitempty"`
-	// SecretStep is one more than the Peers.SecretStep that the node has applied; 0 from a program without
-	// links. Keepers do not pass it on.
+	// SecretStep is one more than the Peers.SecretStep that the node has applied.
+	// Keepers do not pass it on.
 	SecretStep uint64 `json:"secret_step,omitempty"`
 
 	Region string    `json:"region,omitempty"` // its label of that name
 	Shard  string    `json:"shard,omitempty"`  // of its replica; "" is the main shard
 	Aside  StoreRole `json:"aside,omitzero"`   // see SeenFrom
-	// Placed is one more than the Placement.Revision that the node has applied; 0 from a release without shards.
+	// Placed is one more than the Placement.Revision that the node has applied.
 	// Keepers do not pass it on.
 	Placed uint64 `json:"placed,omitempty"`
 	// Settings has the host's own values for the keys of the item "settings". Keepers pass it only to joining hosts.
@@ -67,7 +65,7 @@ type Peers struct {
 	TrustRevision uint64 `json:"trust_revision,omitempty"`
 	// Stores has the shard of each store node, including those that are down and no longer in List.
 	Stores map[string]string `json:"stores,omitempty"`
-	// Record is nil from keepers of release 0.4.0 and earlier.
+	// Record is nil until the keepers have sent one.
 	Record *Stores `json:"store_record,omitempty"`
 	// OnGateway is set by a node from its own entry in List.
 	OnGateway bool `json:"on_gateway,omitempty"`

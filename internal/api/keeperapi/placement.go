@@ -205,23 +205,22 @@ func placementError(code Code, format string, args ...any) *Error {
 
 // StoreRole is a node's part in its shard; see the fields of Peer with the same names.
 type StoreRole struct {
-	Inbox        int    `json:"inbox,omitempty"`
-	Copies       string `json:"copies,omitempty"`
-	Brings       bool   `json:"brings,omitempty"`
-	StoreCreated int64  `json:"store_created_ms,omitempty"`
+	Inbox  int    `json:"inbox,omitempty"`
+	Copies string `json:"copies,omitempty"`
+	Brings bool   `json:"brings,omitempty"`
 }
 
 // SeenFrom returns the peer as the nodes of a shard see it: a store node of another shard looks like a
-// gateway. Keepers pass peers on as the main shard sees them, which is also right for older releases.
+// gateway. Keepers pass peers on as the main shard sees them.
 func (p Peer) SeenFrom(shard string) Peer {
 	role := p.Aside
 	if role == (StoreRole{}) {
-		role = StoreRole{p.Inbox, p.Copies, p.Brings, p.StoreCreated}
+		role = StoreRole{p.Inbox, p.Copies, p.Brings}
 	}
 	if p.Aside = (StoreRole{}); p.Shard != shard {
 		p.Aside, role = role, StoreRole{}
 	}
-	p.Inbox, p.Copies, p.Brings, p.StoreCreated = role.Inbox, role.Copies, role.Brings, role.StoreCreated
+	p.Inbox, p.Copies, p.Brings = role.Inbox, role.Copies, role.Brings
 	return p
 }
 

@@ -63,7 +63,7 @@ func TestAStoreNodeIsAGatewayToOtherShards(t *testing.T) {
 	if wire.Inbox != 0 || wire.Copies != "" || wire.Brings || wire.SeenFrom("us") != wire || wire.SeenFrom("eu") != own {
 		t.Errorf("seen from the main shard: %+v", wire)
 	}
-	if main := (Peer{ID: "b", Inbox: 1, StoreCreated: 5}); main.SeenFrom("") != main || main.SeenFrom("eu").Inbox != 0 || main.SeenFrom("eu").SeenFrom("") != main {
+	if main := (Peer{ID: "b", Inbox: 1}); main.SeenFrom("") != main || main.SeenFrom("eu").Inbox != 0 || main.SeenFrom("eu").SeenFrom("") != main {
 		t.Errorf("a node of the main shard: %+v", main.SeenFrom("eu"))
 	}
 }

@@ -63,7 +63,7 @@ type Store struct {
 // Replica is a directory that holds a store.
 type Replica struct {
 	Node string `json:"node"`
-	// Dir is the directory's identity. It is empty while the node runs a release that has none.
+	// Dir is the directory's identity. It is empty while the disk refuses the label.
 	Dir string `json:"dir,omitempty"`
 	// From is the identity that the node reported when it was chosen. It then starts Dir empty, keeps its old files,
 	// and serves once From is cleared.
@@ -89,7 +89,7 @@ const (
 	DataReplica StoreData = "replica"
 )
 
-// StoreOffer is what a node tells the keepers about its store directory. It is zero from an earlier release.
+// StoreOffer is what a node tells the keepers about its store directory.
 type StoreOffer struct {
 	Dir    string    `json:"dir,omitempty"` // see Replica.Dir; an empty directory gets a new one at each start
 	Data   StoreData `json:"data,omitempty"`

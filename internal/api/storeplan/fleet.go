@@ -7,8 +7,7 @@
 // Silence never ends a store: only an operator does, or a recorded node that reports an empty directory. A lost or
 // damaged replica is replaced only while two others are known to be complete.
 //
-// The record travels as a document, which older keepers can apply (keeper/state/stores.go). Nodes bring it back to
-// keepers that have lost it.
+// Nodes bring the record back to keepers that have lost it.
 package storeplan
 
 import (
@@ -49,29 +48,9 @@ type Node struct {
 	keeperapi.StoreOffer
 }
 
-// NodeOf returns the node of a peer. The offer of an earlier release follows from the role that it announces.
-func NodeOf(p keeperapi.Peer) Node {
-	p = p.SeenFrom(p.Shard)
-	n := Node{Name: p.ID, Shard: p.Shard, StoreOffer: p.Store}
-	if p.Store != (keeperapi.StoreOffer{}) || p.Inbox == 0 || p.Address == "" {
-		return n
-	}
-	n.Inbox, n.Recent = p.Inbox, true
-	switch {
-	case p.Address == keeperapi.PeerElsewhere:
-		n.External = true
-	case p.Brings:
-		n.Data = keeperapi.DataGrowing
-	case p.Inbox == 1:
-		n.Data = keeperapi.DataSingle
-	default:
-		n.Data = keeperapi.DataReplica // or none yet
-	}
-	return n
-}
-
-// older reports whether the node's directory has no identity. Only its name can then be recorded.
-func (n Node) older() bool { return n.Dir == "" }
+// unlabelled reports whether the node's directory has no identity, because its disk refuses the label. Only the
+// node's name can then be recorded.
+func (n Node) unlabelled() bool { return n.Dir == "" }
 
 // mayRunSingle reports whether the node can hold a store without replicas.
 func (n Node) mayRunSingle() bool { return n.Inbox == 1 || n.Inbox == replicated && n.Joined }
@@ -151,7 +130,7 @@ func (s shard) unused(store keeperapi.Store, data keeperapi.StoreData) []Node {
 
 // empty returns a new replica on a node.
 func (s shard) empty(n Node) keeperapi.Replica {
-	if n.older() {
+	if n.unlabelled() {
 		return keeperapi.Replica{Node: n.Name}
 	}
 	return keeperapi.Replica{Node: n.Name, Dir: s.NewID(), From: n.Dir}

@@ -99,8 +99,8 @@ func (s shard) switchTo(store keeperapi.Store, n Node) (keeperapi.Store, string,
 	case !n.mayRunSingle():
 		return ended, "", refuse(keeperapi.CodePreflight, "%s runs with --inbox 3, so a new store needs two more such nodes: start them first", n.Name)
 	}
-	if slices.ContainsFunc(nodes, Node.older) {
-		return ended, "", refuse(keeperapi.CodeVersion, "a node of an earlier release cannot start an empty store: upgrade %s first", strings.Join(namesOf(nodes), ", "))
+	if slices.ContainsFunc(nodes, Node.unlabelled) {
+		return ended, "", refuse(keeperapi.CodePreflight, "a node cannot label its store's directory, so it cannot start an empty store: check the disks of %s", strings.Join(namesOf(nodes), ", "))
 	}
 	effect := "The fleet starts an empty store on " + strings.Join(namesOf(nodes), ", ") + ", without any messages, follows or jobs."
 	best := n
@@ -117,7 +117,7 @@ func (s shard) switchTo(store keeperapi.Store, n Node) (keeperapi.Store, string,
 func (s shard) formerReplicas(ended keeperapi.Store, n Node) []Node {
 	for _, own := range ended.Former {
 		nodes := s.offering(func(other Node) bool {
-			return other.Data == keeperapi.DataReplica && !other.older() && slices.ContainsFunc(ended.Former, func(r keeperapi.Replica) bool {
+			return other.Data == keeperapi.DataReplica && !other.unlabelled() && slices.ContainsFunc(ended.Former, func(r keeperapi.Replica) bool {
 				return r.Generation == own.Generation && r.Filling == 0 && r.Node == other.Name && r.Dir == other.Dir
 			}) && !isOutdated(ended, other)
 		})
@@ -226,7 +226,7 @@ func Pending(record *keeperapi.Stores, f *Fleet) []string {
 				pending = append(pending, n.Name+" is copying the stored messages")
 			case store.Shrinking:
 				pending = append(pending, n.Name+" is turning its replica into a single store")
-			case len(store.Replicas) == replicated-1 && len(working) == replicated-1 && !store.Adopting && store.Source == "" && !r.Complete && !n.older():
+			case len(store.Replicas) == replicated-1 && len(working) == replicated-1 && !store.Adopting && store.Source == "" && !r.Complete && !n.unlabelled():
 				pending = append(pending, n.Name+" is checking that it has all stored messages")
 			}
 		}

@@ -43,7 +43,7 @@ func (s shard) identify(store keeperapi.Store) keeperapi.Store {
 	for i, r := range store.Replicas {
 		// A node that was chosen twice in a row may have started the directory of the first choice.
 		n, _ := s.node(r.Node)
-		if r.From != "" && !n.older() && slices.ContainsFunc(store.Former, func(former keeperapi.Replica) bool { return former.Dir == n.Dir }) {
+		if r.From != "" && !n.unlabelled() && slices.ContainsFunc(store.Former, func(former keeperapi.Replica) bool { return former.Dir == n.Dir }) {
 			store.Replicas[i].From = n.Dir
 		}
 	}
@@ -76,7 +76,7 @@ func (s shard) dropLost(store keeperapi.Store) keeperapi.Store {
 			continue
 		}
 		n, running := s.node(r.Node)
-		if !running || n.Silent || n.older() || StateOf(r, n.StoreOffer) != Missing {
+		if !running || n.Silent || n.unlabelled() || StateOf(r, n.StoreOffer) != Missing {
 			return store
 		}
 		emptied = emptied || n.Inbox > 0 && !n.Restoring
@@ -239,13 +239,13 @@ const unreachableWrites = 1 << 52
 // If the operator has restarted that node without --inbox, another node with --inbox begins a new store.
 func (s shard) followMove(store keeperapi.Store) keeperapi.Store {
 	r := store.Replicas[0]
-	moved := s.offering(func(n Node) bool { return !n.older() && n.Dir == r.Dir && StateOf(r, n.StoreOffer) == Current })
+	moved := s.offering(func(n Node) bool { return !n.unlabelled() && n.Dir == r.Dir && StateOf(r, n.StoreOffer) == Current })
 	switch n, running := s.node(r.Node); {
 	case n.Unchecked && !n.Silent && StateOf(r, n.StoreOffer) == Outdated:
 		store.Diverged, store.Replicas[0].Writes = true, unreachableWrites
 	case !running && len(moved) == 1:
 		store.Replicas[0].Node = moved[0].Name
-	case running && !n.Silent && !n.older() && n.Inbox == 0:
+	case running && !n.Silent && !n.unlabelled() && n.Inbox == 0:
 		if next := s.create(end(store), s.offering(func(n Node) bool { return s.assigned(n.Name) && n.Data == keeperapi.DataNone })); next.Copies > 0 {
 			return next
 		}
@@ -345,7 +345,7 @@ func (s shard) replaceOne(store keeperapi.Store, revision uint64) keeperapi.Stor
 // successor returns a new replica that the others fill. revision is that of the next record.
 func (s shard) successor(n Node, revision uint64) keeperapi.Replica {
 	r := s.empty(n)
-	if !n.older() {
+	if !n.unlabelled() {
 		r.Filling = revision
 	}
 	return r

@@ -75,13 +75,12 @@ func RoleOf(store keeperapi.Store, node string, o keeperapi.StoreOffer) Role {
 }
 
 // Undecided reports whether the keepers have never recorded a store for the shard. Nodes then use the store that is
-// running, if there is only one: their keepers may be of an earlier release.
+// running, if there is only one. That is so for the data of releases up to 0.4.0, until the keepers have adopted it.
 func Undecided(store keeperapi.Store) bool { return store.Generation == 0 && !store.Conflict }
 
-// UnrecordedRole is RoleOf for an Undecided store. others are seen from the node's shard. create allows a new store,
-// which is right only if the keepers will never record one.
-func UnrecordedRole(o keeperapi.StoreOffer, others []keeperapi.Peer, create, onlyHost bool) Role {
-	singles, replicas := announced(others)
+// UnrecordedRole is RoleOf for an Undecided store. It creates no store. others are seen from the node's shard.
+func UnrecordedRole(o keeperapi.StoreOffer, others []keeperapi.Peer) Role {
+	_, replicas := announced(others)
 	switch {
 	case o.Inbox == 0:
 		return Role{}
@@ -89,14 +88,8 @@ func UnrecordedRole(o keeperapi.StoreOffer, others []keeperapi.Peer, create, onl
 		return Role{Copies: 1}
 	case o.Data != keeperapi.DataNone:
 		return Role{Copies: replicated}
-	case create && len(singles)+len(replicas) == 0 && (o.Inbox == 1 || o.Joined && onlyHost):
-		return Role{Copies: 1}
-	case o.Inbox == 1 || len(replicas) >= replicated:
-		return Role{}
-	case create:
-		return Role{Copies: replicated}
 	}
-	return Role{Spare: true}
+	return Role{Spare: o.Inbox > 1 && len(replicas) < replicated}
 }
 
 // announced returns the nodes that announce a single store, and those that announce a replica.

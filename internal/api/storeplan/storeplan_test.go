@@ -23,9 +23,10 @@ func with3(name string, data keeperapi.StoreData) Node {
 	return n
 }
 
-// older is a node of release 0.4.0.
-func older(name string, inbox int) Node {
-	return NodeOf(keeperapi.Peer{ID: name, Address: name, Inbox: inbox})
+// unlabelled is a node whose disk refuses the label.
+func unlabelled(name string, inbox int) Node {
+	data := map[int]keeperapi.StoreData{1: keeperapi.DataSingle, 3: keeperapi.DataReplica}[inbox]
+	return Node{Name: name, StoreOffer: keeperapi.StoreOffer{Inbox: inbox, Data: data}}
 }
 
 func summary(record *keeperapi.Stores) string {
@@ -46,23 +47,23 @@ func TestExistingStoreIsAdopted(t *testing.T) {
 			t.Errorf("the same fleet changes the record again: %s", summary(again))
 		}
 	}
-	f(nil, "generation 0 on [], claims [], conflict false", older("gateway", 0))
+	f(nil, "generation 0 on [], claims [], conflict false", unlabelled("gateway", 0))
 	f(nil, "generation 1 on [b], claims [], conflict false", with1("a", none), with1("b", single))
-	f(nil, "generation 1 on [a b c], claims [], conflict false", older("a", 3), with3("b", replica), older("c", 3))
-	f(nil, "generation 1 on [a], claims [], conflict false", older("a", 1), older("b", 3))
+	f(nil, "generation 1 on [a b c], claims [], conflict false", unlabelled("a", 3), with3("b", replica), unlabelled("c", 3))
+	f(nil, "generation 1 on [a], claims [], conflict false", unlabelled("a", 1), unlabelled("b", 3))
 	f(nil, "generation 1 on [a b], claims [], conflict false", with3("a", replica), with3("b", replica))
-	f(nil, "generation 0 on [], claims [a b], conflict true", with1("a", single), older("b", 1))
-	f(nil, "generation 0 on [], claims [a b c d], conflict true", with1("a", single), older("b", 3), older("c", 3), older("d", 3))
+	f(nil, "generation 0 on [], claims [a b], conflict true", with1("a", single), unlabelled("b", 1))
+	f(nil, "generation 0 on [], claims [a b c d], conflict true", with1("a", single), unlabelled("b", 3), unlabelled("c", 3), unlabelled("d", 3))
 	f(map[string]string{"down": ""}, "generation 0 on [], claims [down], conflict false", with1("new", none))
-	f(nil, "generation 0 on [], claims [a b], conflict false", NodeOf(keeperapi.Peer{ID: "a", Address: keeperapi.PeerElsewhere, Inbox: 1}),
+	f(nil, "generation 0 on [], claims [a b], conflict false", Node{Name: "a", StoreOffer: keeperapi.StoreOffer{Inbox: 1, External: true}},
 		Node{Name: "b", StoreOffer: keeperapi.StoreOffer{Dir: "dir-b", Inbox: 1, External: true}})
 }
 
-func TestUpgradeAndRollbackOfAStoreNode(t *testing.T) {
+func TestStoreServesWhileItsDiskRefusesTheLabel(t *testing.T) {
 	var record *keeperapi.Stores
 	relabelled := with1("a", keeperapi.DataSingle)
 	relabelled.Dir = "other"
-	for _, n := range []Node{older("a", 1), with1("a", keeperapi.DataSingle), older("a", 1), relabelled} {
+	for _, n := range []Node{unlabelled("a", 1), with1("a", keeperapi.DataSingle), unlabelled("a", 1), relabelled} {
 		if record != nil && RoleOf(record.Of(""), "a", n.StoreOffer).Copies != 1 {
 			t.Fatalf("%+v does not serve %+v", n, record)
 		}
@@ -138,7 +139,7 @@ func TestOnlyHoldersAreStoreNodes(t *testing.T) {
 		}
 	}
 	f(record, "ac")
-	f(nil, "c") // under older keepers, neither of two stores wins
+	f(nil, "c") // without a record, neither of two stores wins
 }
 
 func TestUseGoesBackToThreeReplicas(t *testing.T) {

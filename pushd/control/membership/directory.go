@@ -35,6 +35,8 @@ type directory struct {
 	files     storeFiles                           // of store
 	readFile  func(path string) ([]byte, error)    // for witnessFile and lossFile
 	writeFile func(path string, text []byte) error // see writeOrRemove
+	canCopy   func(dir string) bool                // engine.CanCopy
+	removeAll func(dir string) error               // for a damaged replica
 
 	mu         sync.Mutex
 	label      storelife.Label
@@ -170,7 +172,7 @@ func (d *directory) startEmpty(ctx context.Context, role storeplan.Role, rebuild
 		switch {
 		case !rebuilding:
 			d.log.Warn("the store starts empty on this node, and its former files were moved aside: delete them, or export them with pushctl store backup FILE --from DIR", "dir", dir)
-		case engine.CanCopy(dir):
+		case d.canCopy(dir):
 			d.log.Warn("moved the damaged replica aside, and fetching a new copy from the other two", "dir", dir)
 			superseded = append(superseded, dir)
 		default:
@@ -191,7 +193,7 @@ func (d *directory) startEmpty(ctx context.Context, role storeplan.Role, rebuild
 }
 
 func (d *directory) deleteDamaged(dir string) {
-	if err := os.RemoveAll(dir); err != nil {
+	if err := d.removeAll(dir); err != nil {
 		d.log.Warn("cannot delete the damaged replica: check the disk, and delete the directory", "dir", dir, "err", err)
 		return
 	}

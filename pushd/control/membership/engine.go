@@ -197,7 +197,7 @@ func (s *supervisor) openEngine(ctx context.Context, want wanted, others *keeper
 		cfg.Store = s.replicaStore()
 		s.held.Close()
 	}
-	if want.copies > 1 && cfg.Store.Brings() { // the label must outlast the single store
+	if want.copies > 1 && s.dir.files.Contents().Single { // the label must outlast the single store
 		if err := s.dir.beginGrowth(); err != nil {
 			return err
 		}

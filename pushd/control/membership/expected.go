@@ -50,7 +50,7 @@ func (m *Member) ExpectsStore() bool {
 	others, _ := m.peers.Others()
 	unknown := others.Secret == "" && !m.c.Node.Keeper.Embedded()
 	return len(others.Stores) > 0 || unknown || others.Partial ||
-		slices.ContainsFunc(others.List, func(p keeperapi.Peer) bool { return p.Inbox > 0 && m.canReach(p) }) // older keepers do not set Stores
+		slices.ContainsFunc(others.List, func(p keeperapi.Peer) bool { return p.Inbox > 0 && m.canReach(p) }) // it may not be recorded yet
 }
 
 // UnusedStore returns the folder of a store on this node's disk if the node runs without --inbox although the

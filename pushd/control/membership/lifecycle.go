@@ -173,10 +173,6 @@ func (s *supervisor) gatherFacts(others *keeperapi.Peers, barred bool) *storelif
 			f.Reached = append(f.Reached, p.ID)
 		}
 	}
-	if others.Record == nil { // only keepers of an earlier release leave a new store to the node
-		f.OnlyHost = s.onlyHost()
-		f.FreshDir = newDirID()
-	}
 	return f
 }
 

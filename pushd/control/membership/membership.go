@@ -66,7 +66,7 @@ func New(c Config) (*Member, error) {
 func newMember(c Config) *Member {
 	s := &supervisor{c: c, system: realSystem(), woken: make(chan struct{}, 1)}
 	s.life = lifeCycle{delays: map[storelife.Action]delay{}, result: make(chan error, 1), accepted: map[string]bool{}}
-	s.dir = &directory{node: c.Node, log: c.Log, readFile: os.ReadFile, writeFile: writeOrRemove,
+	s.dir = &directory{node: c.Node, log: c.Log, readFile: os.ReadFile, writeFile: writeOrRemove, canCopy: engine.CanCopy, removeAll: os.RemoveAll,
 		store: engine.Store{Format: natsformat.Format{}, Node: c.Node.NodeName,
 			Dir: filepath.Join(c.Node.StateDir, "inbox"), Sync: c.Node.Fleet.Sync, SharedSyncs: streams.SharedSyncs(), Blanks: streams.Blanks(),
 			Portable: provision.WithServerLimit, Resumed: c.Successor, Brought: s.wake}}

@@ -45,7 +45,7 @@ func (s *supervisor) reportDamage(ctx context.Context, dir string, r replica) {
 		case <-pulse.After(engineCheck):
 		}
 		others, _ := s.peers.Others()
-		wanted := r.CanBeRebuilt(ctx) && others.Current && others.Record != nil
+		wanted := r.CanBeRebuilt(ctx) && others.Current
 		s.dir.setRebuild(dir, wanted)
 		if wanted {
 			s.wake()

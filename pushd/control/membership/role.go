@@ -5,7 +5,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/storeplan"
-	"github.com/pushfleet/pushfleet/internal/security/identity"
 )
 
 // Store returns the keepers' record of a shard, which is empty on a node that stands alone.
@@ -30,12 +29,6 @@ func (m *Member) OwnsReplica() bool {
 	fleet := &m.c.Node.Fleet
 	_, recorded := m.Store(fleet.Shard).On(m.c.Node.NodeName)
 	return fleet.Inbox > 0 && fleet.NATS == "" && (recorded || m.peers == nil || m.Replicas() > 0)
-}
-
-// onlyHost reports whether the node's identity lists a single keeper, and the node may hold the main shard.
-func (s *supervisor) onlyHost() bool {
-	state, err := identity.Dir(s.c.Node.Keeper.IdentityDir).State()
-	return err == nil && len(state.Keepers) == 1 && s.c.Node.Fleet.Shard == ""
 }
 
 func (s *supervisor) setRole(role storeplan.Role) {

@@ -2,7 +2,7 @@ package membership
 
 import (
 	"context"
-	"os"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -20,12 +20,8 @@ func TestDamagedFilesStayUntilTheNewCopyIsComplete(t *testing.T) {
 	tellStory(t, []int{3, 3, 3}, func(s story, h []*host) {
 		s.stores(h[0])
 		s.crashes = false
-		damaged, aside := h[2].disk.Dir, s.t.TempDir()
-		kept := func() bool {
-			_, err := os.Stat(aside)
-			return err == nil
-		}
-		h[2].aside = []string{aside}
+		damaged := h[2].disk.Dir
+		kept := func() bool { return slices.Contains(h[2].aside, damaged) }
 		h[2].disk.damaged = true
 		s.until("the replica starts empty", func() bool { return h[2].disk.Dir != damaged })
 		s.want(kept(), "the damaged files are kept")

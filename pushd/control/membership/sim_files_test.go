@@ -2,8 +2,10 @@ package membership
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"time"
 
@@ -67,12 +69,26 @@ func (f modelFiles) StartEmpty(label storelife.Label, replica bool) ([]string, e
 	if f.h.readOnly {
 		return nil, syscall.EROFS
 	}
+	var kept []string
+	if f.h.disk.data != keeperapi.DataNone {
+		kept = []string{f.h.disk.Dir}
+		f.h.aside = append(f.h.aside, kept...)
+	}
 	f.h.disk = disk{Label: label, data: keeperapi.DataSingle}
 	if replica {
 		f.h.disk.data = keeperapi.DataReplica
 	}
 	f.didWhileClosed("start empty")
-	return f.h.aside, nil
+	return kept, nil
+}
+
+func (f modelFiles) removeAll(dir string) error {
+	if f.h.disk.group == nil {
+		f.w.fault = fmt.Errorf("%s deletes its damaged files before it has a new copy", f.h.name)
+	}
+	f.h.aside = slices.DeleteFunc(f.h.aside, func(other string) bool { return other == dir })
+	f.did("delete damaged")
+	return nil
 }
 
 func (f modelFiles) ContinueAlone(context.Context) error {

@@ -1,10 +1,12 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
 	"net"
+	"slices"
 	"sync/atomic"
 	"syscall"
 	"testing/synctest"
@@ -12,6 +14,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/api/storeplan"
 	"github.com/pushfleet/pushfleet/internal/config/agent"
 	"github.com/pushfleet/pushfleet/internal/timing/signal"
 	"github.com/pushfleet/pushfleet/pushd/cluster/address"
@@ -27,10 +30,11 @@ type process struct {
 	member  *Member
 	started time.Time
 
-	me        keeperapi.Peer
-	list      signal.Signal[*keeperapi.Peers]
-	nameTaken string
-	seen      *keeperapi.Peers // by the last check
+	me            keeperapi.Peer
+	list          signal.Signal[*keeperapi.Peers]
+	announcements int
+	nameTaken     string
+	seen          *keeperapi.Peers // by the last check
 
 	open     int           // the number of copies of the store that it serves
 	opened   engine.Config // of the last engine
@@ -79,6 +83,8 @@ func (w *world) start(h *host) {
 	s.dir.store.Format = files
 	s.dir.readFile = files.readFile
 	s.dir.writeFile = files.writeFile
+	s.dir.canCopy = func(string) bool { return true }
+	s.dir.removeAll = files.removeAll
 	p.member.Use(s.reportProgress)
 	p.member.Inherit()
 	s.beginLifeCycle()
@@ -118,6 +124,7 @@ func (p *process) act() {
 			p.seen = p.h.told
 			p.member.check(context.Background(), p.seen)
 			synctest.Wait()
+			p.w.fault = cmp.Or(p.w.fault, p.checkEngine())
 			if p.pending == nil || p.h.slow && p.w.rand.IntN(3) > 0 {
 				return
 			}
@@ -127,6 +134,32 @@ func (p *process) act() {
 	})
 	d := p.h.disk
 	p.rebuild.Store(d.damaged && p.open == 3 || d.unreadable && p.open == 0 && len(p.w.cluster(p.h)) == 2)
+}
+
+// checkEngine compares what the Member has told its engine and the keepers with the record that it has just seen.
+func (p *process) checkEngine() error {
+	e, store := p.member.Engine(), p.seen.Record.Of("")
+	if growing := p.open == 3 && p.h.disk.data == keeperapi.DataGrowing; growing && !p.me.Brings {
+		return fmt.Errorf("%s does not announce that it has messages for the new replicas", p.h.name)
+	}
+	if e == nil || storeplan.Undecided(store) {
+		return nil
+	}
+	isRecorded := func(name string) bool {
+		r, recorded := store.On(name)
+		return recorded && r.From == ""
+	}
+	peers, _ := e.Peers()
+	for _, peer := range slices.Concat(peers, []keeperapi.Peer{{ID: p.h.name, Inbox: p.open}}) {
+		switch {
+		case peer.Inbox == 0 || e.Held():
+		case !isRecorded(peer.ID):
+			return fmt.Errorf("%s may use the unrecorded store on %s", p.h.name, peer.ID)
+		case store.Source != "" && peer.ID != p.h.name:
+			return fmt.Errorf("%s may use the replica on %s while the store grows", p.h.name, peer.ID)
+		}
+	}
+	return nil
 }
 
 func (p *process) finishWork() {
@@ -183,7 +216,7 @@ func (p *process) openEngine(_ context.Context, cfg engine.Config) (*engine.Engi
 			copies = 3
 		}
 		if copies == 3 && d.data == keeperapi.DataSingle {
-			d.data = keeperapi.DataGrowing
+			p.w.fault = fmt.Errorf("%s opens a replica before its label can outlast the single store", p.h.name)
 		}
 		if cfg.Store.Opening != nil {
 			cfg.Store.Opening()
@@ -269,6 +302,9 @@ func (p *process) Describe(edit func(*keeperapi.Peer))         { edit(&p.me) }
 func (p *process) Read()                                       {}
 
 func (p *process) Announce(edit func(*keeperapi.Peer)) {
+	if p.announcements++; p.announcements > 100_000 { // each action of the life cycle begins with one
+		panic(p.h.name + " repeats an action without end")
+	}
 	old := p.me
 	edit(&p.me)
 	if p.me != old {

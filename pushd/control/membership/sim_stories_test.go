@@ -202,6 +202,77 @@ func TestReplacedReplicasReportALoss(t *testing.T) {
 	})
 }
 
+// The replicas crash before they count a message, so only the mark in their labels shows it.
+func TestCrashedReplicasReportALoss(t *testing.T) {
+	tellStory(t, []int{3, 3, 3}, func(s story, h []*host) {
+		s.crashes = false
+		s.stores(h[0])
+		for _, each := range h {
+			each.cutOff = true
+		}
+		fresh := s.add(1, false)
+		s.stepUntilQuiet()
+		s.want(s.use(fresh, true), "the operator replaces the store")
+		s.stores(fresh)
+		s.visit(0, fresh)
+		stored, _ := s.send(h[0])
+		s.want(stored, "the replaced store confirms a message")
+		for _, each := range h {
+			s.start(each)
+			each.cutOff = false
+		}
+		s.stores(fresh)
+		s.want(len(s.record.Losses) > 0, "a loss is recorded")
+		s.ends(fresh, 2+uint64(len(s.record.Losses)))
+	})
+}
+
+func TestUnreportedLossOutlastsItsDirectory(t *testing.T) {
+	tellStory(t, []int{1}, func(s story, hosts []*host) {
+		h := hosts[0]
+		s.crashes = false
+		s.stores(h)
+		h.cutOff = true
+		fresh := s.add(1, false)
+		s.stepUntilQuiet()
+		s.want(s.use(fresh, true), "the operator replaces the store")
+		s.stores(fresh)
+		s.visit(0, fresh)
+		s.stores(h)
+
+		h.cutOff = false
+		s.talk(h) // it hears of the replacement, but cannot respond
+		h.cutOff = true
+		s.until("the node notes the loss", func() bool { return len(h.side[lossFile]) > 0 })
+		s.want(len(s.record.Losses) == 0, "the keepers do not know the loss yet")
+		s.restart(h, disk{})
+		h.cutOff = false
+		s.stores(fresh)
+		s.ends(fresh, 3)
+	})
+}
+
+// The store cannot close while its slow disk is busy.
+func TestReplacedStoreIsHeldUntilItCloses(t *testing.T) {
+	tellStory(t, []int{1}, func(s story, hosts []*host) {
+		h := hosts[0]
+		s.crashes = false
+		s.stores(h)
+		h.cutOff = true
+		fresh := s.add(1, false)
+		s.stepUntilQuiet()
+		s.want(s.use(fresh, true), "the operator replaces the store")
+		s.stores(fresh)
+		s.send(h)
+		h.member.check(s.t.Context(), h.told)
+		s.want(h.pending != nil, "the node is counting the message")
+		h.cutOff = false
+		s.talk(h)
+		h.member.check(s.t.Context(), h.told)
+		s.want(h.open == 1 && s.storeOf(h) == nil, "the open store takes no message")
+	})
+}
+
 func TestRollbackWithoutKeepersIsNoticed(t *testing.T) {
 	tellStory(t, []int{1}, func(s story, h []*host) {
 		s.crashes = false

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/api/storeplan"
 	"github.com/pushfleet/pushfleet/keeper/nodes"
 	"github.com/pushfleet/pushfleet/keeper/state"
 	"github.com/pushfleet/pushfleet/pushd/store/storelife"
@@ -59,7 +58,7 @@ type host struct {
 	readOnly   bool     // its disk refuses writes
 	firewalled bool     // its replica accepts no connection
 	portRaces  int      // how often another process will take its ports
-	aside      []string // the result of StartEmpty
+	aside      []string // the directories that StartEmpty has moved aside
 
 	up, cutOff, connected bool
 	frame                 *[]byte // the last of this session
@@ -262,16 +261,15 @@ func (w *world) replicate() {
 	}
 }
 
-// storeOf returns the disks to which a node's stored message goes, or nil if it cannot reach a store.
+// storeOf returns the disks to which a node's stored message goes, or nil if it cannot reach a store. The node knows
+// only what its Member has told its engine.
 func (w *world) storeOf(h *host) []*host {
-	me := h.me
-	peers := storeplan.Mask(h.told.Record, me, h.told.List)
-	if slices.Contains(storeplan.Holders(h.told.Record.Of(""), append(slices.Clone(h.told.List), me)), h.name) {
-		peers = append([]keeperapi.Peer{me}, peers...)
-	}
-	if slices.ContainsFunc(peers, func(p keeperapi.Peer) bool { return p.Brings }) {
+	e := h.member.Engine()
+	if e == nil || e.Held() || h.open == 3 && h.disk.data == keeperapi.DataGrowing {
 		return nil
 	}
+	peers, _ := e.Peers()
+	peers = slices.Concat([]keeperapi.Peer{{ID: h.name, Inbox: h.open}}, peers)
 	for _, p := range peers {
 		switch at := w.host(p.ID); {
 		case p.Inbox == 0 || !at.up || w.removed(at):

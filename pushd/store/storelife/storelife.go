@@ -26,10 +26,8 @@ type Facts struct {
 	// Met says that the node knows the fleet's secret, or has waited long enough for it.
 	Met bool
 	// Quorum says that the replica has its address, and that enough other replicas are known for it to start.
-	Quorum   bool
-	OnlyHost bool     // the node's identity lists a single keeper
-	Reached  []string // the other nodes to which it has a link
-	FreshDir string   // an unused identity for a directory
+	Quorum  bool
+	Reached []string // the other nodes to which it has a link
 
 	Stored     bool // messages were stored since the last Count
 	Slow       bool // the store is large, and this process has neither opened it nor tried to Recover it
@@ -153,12 +151,7 @@ func RoleOf(f *Facts) storeplan.Role {
 	case !storeplan.Undecided(f.store()):
 		return storeplan.RoleOf(f.store(), f.Node, f.Offer)
 	}
-	olderKeepers := f.Peers.Current && f.Peers.Record == nil
-	role := storeplan.UnrecordedRole(f.Offer, f.Peers.List, olderKeepers, olderKeepers && f.OnlyHost)
-	if role.Copies > 0 && f.Offer.Data == keeperapi.DataNone {
-		role.Start = f.FreshDir
-	}
-	return role
+	return storeplan.UnrecordedRole(f.Offer, f.Peers.List)
 }
 
 func (f *Facts) record() *keeperapi.Stores {

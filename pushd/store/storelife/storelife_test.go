@@ -52,11 +52,8 @@ func TestNext(t *testing.T) {
 			t.Errorf("damaged %t: %+v", damaged, step)
 		}
 	}
-	step := f("the first node of keepers without a record", StartEmpty, func(f *Facts, _ replica) {
-		f.Peers.Record, f.Role, f.FreshDir = nil, storeplan.Role{}, "fresh"
+	f("an empty directory without a record", Wait, func(f *Facts, _ replica) {
+		f.Peers.Record, f.Role = nil, storeplan.Role{}
 		f.Offer = keeperapi.StoreOffer{Dir: "dir", Inbox: 1}
 	})
-	if step.Role.Start != "fresh" {
-		t.Errorf("the new store is %+v", step.Role)
-	}
 }
