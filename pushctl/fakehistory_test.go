@@ -11,7 +11,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushctl/app/apptest"
 )
 
-// historyRoutes serves the history of a fleet of gw-1 and gw-2. gw-0 has an older release.
+// historyRoutes serves the history of a fleet of gw-1 and gw-2. gw-0 refuses the requests.
 func (n *fakeNode) historyRoutes(mux *http.ServeMux) {
 	if n.name == "gw-0" {
 		return

@@ -73,7 +73,7 @@ func productionTargets() string {
 const nodeName = "{{node_name}}"
 
 // named gives each series of expr the label node_name, if the legend shows it. A target that
-// reports no name, such as a keeper or a node of release 0.2.0, keeps its address.
+// reports no name, such as a keeper, keeps its address.
 func named(expr, legend string) string {
 	if !strings.Contains(legend, nodeName) {
 		return expr

@@ -88,7 +88,7 @@ func (x *terminal) knobsPage() string {
 		if least, ok := map[string]string{"groups.max": "65536", "replay.bytes_max": "64MiB", "replay.group_bytes_max": "64MiB", "memory.message_bytes_max": "512MiB"}[k.Name]; ok {
 			k.Default, k.Unit = "[follows the memory](../concepts/sizing.md#limits-of-a-large-node), from "+least, ""
 		}
-		name := strings.Replace(knob.CurrentName(k.Name), "app.shop.", "app.NAME.", 1)
+		name := strings.Replace(k.Name, "app.shop.", "app.NAME.", 1)
 		rows = append(rows, row("`"+name+"`", strings.TrimSpace(k.Default+" "+k.Unit), allowed, k.Acts, k.Risk, k.Help))
 	}
 	slices.Sort(rows)

@@ -30,7 +30,7 @@ func (s *Server) declarations(name string) ([]keeperapi.Decl, error) {
 			Message: "no knobs are known because no node is connected; start a node, or see pushctl nodes"}
 	}
 	e := refuse(keeperapi.CodeUnknownKnob, "no node declares a knob %q; see pushctl knob list", clip(name, 100))
-	if near := knob.Closest(name, knob.WithCurrentNames(names)); near != "" {
+	if near := knob.Closest(name, names); near != "" {
 		e = refuse(keeperapi.CodeUnknownKnob, "no node declares a knob %q; did you mean %s?", clip(name, 100), near)
 	}
 	e.Knob = name
@@ -54,7 +54,7 @@ func (s *Server) declaration(name string) (*keeperapi.Decl, error) {
 func (s *Server) canonical(changes []keeperapi.Assign) ([]keeperapi.Assign, error) {
 	out := slices.Clone(changes)
 	for i := range out {
-		out[i].Knob = knob.ReleasedName(out[i].Knob)
+		out[i].Knob = knob.DeclaredName(out[i].Knob)
 		a := out[i]
 		decls, err := s.declarations(a.Knob)
 		if a.Unset {

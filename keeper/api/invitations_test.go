@@ -1,7 +1,6 @@
 package api
 
 import (
-	"context"
 	"fmt"
 	"net/http/httptest"
 	"strings"
@@ -10,16 +9,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/keeper/state"
 )
-
-// mixed is a member of a cluster in which another keeper runs 0.3.0.
-type mixed struct{ *solo }
-
-func (m mixed) Propose(ctx context.Context, c state.Command) (keeperapi.Result, error) {
-	if c.Needs() > 5 {
-		return keeperapi.Result{}, refuse(keeperapi.CodeVersion, "upgrade first")
-	}
-	return m.solo.Propose(ctx, c)
-}
 
 func TestJoinTokensAreListedAndRevoked(t *testing.T) {
 	m, s := newSolo(t, func() keeperapi.Time { return 1000 })
@@ -42,9 +31,10 @@ func TestJoinTokensAreListedAndRevoked(t *testing.T) {
 		t.Helper()
 		f("dana", "POST", "", `{"hash":"`+strings.Repeat(digit, 64)+`","expires_ms":5000,"creator":{"who":"forged"}}`, "20")
 	}
-	s.cfg.Member = mixed{m}
-	invite("a")
-	s.cfg.Member = m
+	withoutCreator := keeperapi.Invitation{Hash: strings.Repeat("a", 64), Expires: 5000}
+	if r, err := m.Propose(t.Context(), state.Command{Op: state.OpInvite, Body: withoutCreator}); err != nil || r.Error != nil {
+		t.Fatal(err, r.Error)
+	}
 	invite("b")
 	const old = `{"id":"aaaaaaaaaaaa","expires_ms":5000}`
 	f("root", "GET", "", "", `200 [`+old+`,{"id":"bbbbbbbbbbbb","expires_ms":5000,"creator":{"who":"dana","token":"dana"}}]`)

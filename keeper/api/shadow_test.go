@@ -21,10 +21,6 @@ func TestShadowHostStaysOutsideTheFleet(t *testing.T) {
 	}
 	commit(state.OpFound, keeperapi.Founding{CA: keeperapi.CA{Key: "key"}, Secret: "secret", Host: host("gw"), AdminHash: keeperapi.HashToken("root")})
 	invitation := keeperapi.Invitation{Hash: keeperapi.HashToken("join"), Expires: 5000, Shadow: true}
-	_, err := mixed{m}.Propose(t.Context(), state.Command{Op: state.OpInvite, Body: invitation})
-	if err == nil {
-		t.Error("the invitation reached a keeper that knows no shadows")
-	}
 	commit(state.OpInvite, invitation)
 	commit(state.OpEnroll, state.Enrollment{Applicant: host("lab"), Invitation: invitation.Hash})
 	if keepers := s.cfg.State.Trust().Keepers(); len(keepers) != 1 {

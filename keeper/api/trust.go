@@ -3,7 +3,6 @@ package api
 import (
 	"bytes"
 	"context"
-	"errors"
 	"io"
 	"net"
 	"net/http"
@@ -110,13 +109,7 @@ func (s *Server) invite(ctx context.Context, r *http.Request, who identity, b *k
 	if b.Gateway {
 		return nil, s.cfg.Trust.InviteGateways(ctx, who.caller(""), *b)
 	}
-	err := s.simple(ctx, r, who, state.OpInvite, *b)
-	if no, ok := errors.AsType[*keeperapi.Error](err); ok && no.Code == keeperapi.CodeVersion && !b.Shadow { // hosts must be able to join during an upgrade
-		s.cfg.Log.Warn("cannot record the creator of a join token, so removing the creator's token will not revoke it", "id", b.ID(), "who", who.Who, "err", err)
-		b.Creator = nil
-		err = s.simple(ctx, r, who, state.OpInvite, *b)
-	}
-	return nil, err
+	return nil, s.simple(ctx, r, who, state.OpInvite, *b)
 }
 
 func (s *Server) joinTokens(*http.Request) (any, error) {

@@ -290,8 +290,11 @@ func (m *Member) Leads() bool {
 	return l.Self && m.state.Unread() == 0
 }
 
-// Supports returns a refusal unless all keepers read the commands of a version.
-func (m *Member) Supports(ctx context.Context, version int) error {
+// supports returns a refusal unless all keepers read the commands of a version.
+func (m *Member) supports(ctx context.Context, version int) error {
+	if version <= state.VersionBase {
+		return nil
+	}
 	err := m.store.Readable(ctx, version)
 	if errors.Is(err, store.ErrOldMember) {
 		return &keeperapi.Error{Code: keeperapi.CodeVersion, Message: "this operation needs a newer release on all keepers: " + err.Error()}
@@ -301,7 +304,7 @@ func (m *Member) Supports(ctx context.Context, version int) error {
 
 // Propose commits a command, stamps its time, and returns the state's answer.
 func (m *Member) Propose(ctx context.Context, c state.Command) (keeperapi.Result, error) {
-	if err := m.Supports(ctx, c.Needs()); err != nil {
+	if err := m.supports(ctx, c.Needs()); err != nil {
 		return keeperapi.Result{}, err
 	}
 	c.At = m.clock.Now()

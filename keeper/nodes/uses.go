@@ -58,8 +58,7 @@ func (d *Sessions) Tokens() []keeperapi.Token {
 	return all
 }
 
-// keepUses writes the uses into the state until ctx ends: once something else
-// has made older keepers impossible, which a mere use must not.
+// keepUses writes the uses into the state until ctx ends.
 func (d *Sessions) keepUses(ctx context.Context) {
 	tick := time.NewTicker(usesEvery)
 	defer tick.Stop()
@@ -75,9 +74,8 @@ func (d *Sessions) keepUses(ctx context.Context) {
 				news.Add(t.Name, *t.Used)
 			}
 		}
-		c := state.Command{Op: state.OpUsed, Body: news}
-		if written, _ := d.cfg.State.Versions(); len(news.Tokens) > 0 && written >= c.Needs() {
-			d.propose(ctx, c)
+		if len(news.Tokens) > 0 {
+			d.propose(ctx, state.Command{Op: state.OpUsed, Body: news})
 		}
 	}
 }

@@ -10,11 +10,13 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
-// Version is the newest version of commands and snapshots that this build
-// reads. Each command carries the lowest that understands all of it, see Needs,
-// and a leader writes none that one of the members cannot read: so releases mix
-// during an upgrade, and can be taken back until something new is used.
+// Version is the newest version of commands and snapshots that this build reads. A leader writes no command that one
+// of the members cannot read. So releases mix during an upgrade, and can be rolled back until something new is used.
 const Version = 9
+
+// VersionBase is the version of each command that uses nothing newer. Every supported release reads it. A log can
+// still have commands of all earlier versions.
+const VersionBase = 8
 
 // FirstRelease returns the first release that reads a version, from 1 to Version.
 func FirstRelease(version int) string {
@@ -128,82 +130,22 @@ type Command struct {
 	Body any            `json:"body,omitempty"`
 }
 
-// Needs returns the lowest version that understands the command whole. An
-// operation or a field that is new gets its case here, with Version raised; what
-// testdata/fields.golden lists can be read by all.
+// Needs returns the version that a keeper must support to read the command. A new operation or field gets its case
+// here, with Version raised.
 func (c *Command) Needs() int {
 	switch b := c.Body.(type) {
 	case Restoration:
-		if len(b.Keep) > 0 {
-			return max(5, b.Version)
-		}
-		return max(2, b.Version)
-	case keeperapi.Txn:
-		return needs(b.Changes)
-	case keeperapi.RolloutStart:
-		if b.Intended {
-			return 7
-		}
-		return needs(b.Changes)
-	case keeperapi.Leave:
-		if b.Stopped {
-			return 5
-		}
-	case Admission, Retirement:
-		return VersionGateways
-	case Promotion:
-		return 7
-	case Revocation, Readdress:
-		return 6
+		return max(VersionBase, b.Version)
 	case keeperapi.Founding:
 		if b.Settings.Drill {
 			return 9
 		}
-		if len(b.Former) > 0 || b.CA.Retired != "" {
-			return 6
-		}
-		return invitationsNeed(b.Invitations...)
-	case Rotation:
-		if b.CA != nil && b.CA.Retired != "" {
-			return 6
-		}
-		return 5
-	case keeperapi.Invitation:
-		return invitationsNeed(b)
-	case Removal:
-		if b.Replaced {
-			return 6
-		}
-		return 5
-	case Enrollment, Installed, keeperapi.Document:
-		return 5
-	case keeperapi.PlacementChange:
-		return 5
-	case keeperapi.TokenUses:
-		return 3
 	case keeperapi.TokenSet:
 		if slices.Contains(b.Only, keeperapi.CallDelete) {
 			return 9
 		}
-		if b.Role == keeperapi.RolePublish {
-			return 3
-		}
 	}
-	return 1
-}
-
-func invitationsNeed(all ...keeperapi.Invitation) int {
-	if slices.ContainsFunc(all, func(i keeperapi.Invitation) bool { return i.Creator != nil || i.Shadow }) {
-		return 6
-	}
-	return 5
-}
-
-func needs(changes []keeperapi.Assign) int {
-	if slices.ContainsFunc(changes, func(a keeperapi.Assign) bool { return a.List }) {
-		return versionLists
-	}
-	return 1
+	return VersionBase
 }
 
 // Encode returns the command as it is replicated.
@@ -241,7 +183,7 @@ func decode(b []byte) (*command, *keeperapi.Error) {
 		return c, refuse(keeperapi.CodeVersion, "this keeper supports commands up to version %d, not %d: upgrade it", Version, c.V)
 	}
 	if err != nil {
-		return nil, refuse(keeperapi.CodeMalformed, "cannot parse the command: check whether a keeper runs an older release, or the Raft log is corrupt")
+		return nil, refuse(keeperapi.CodeMalformed, "cannot parse the command: check whether the Raft log is corrupt")
 	}
 	if c.At <= 0 || c.At > keeperapi.TimeMax {
 		return nil, refuse(keeperapi.CodeMalformed, "the command has an invalid time: check the leader's clock")

@@ -6,9 +6,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
-// VersionGateways is the version of the commands that admit and retire gateways.
-const VersionGateways = 8
-
 // A retired gateway can return for retiredKept ms, unless retiredMax others were retired after it.
 const (
 	retiredKept = 30 * 24 * 3600 * 1000

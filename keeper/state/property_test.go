@@ -65,6 +65,7 @@ func TestRefusalChangesNothing(t *testing.T) {
 	refused := 0
 	rapid.Check(t, func(t *rapid.T) {
 		r, s := newTeller(t), New()
+		s.version = VersionBase // even a refused command raises the version of the log
 		for range r.number("commands", 1, 40) {
 			c := r.command(allOps...)
 			before := bytesOf(t, s)

@@ -197,8 +197,8 @@ func TestWhoLosesACanaryIsTold(t *testing.T) {
 	}
 }
 
-func TestOnlyAnIntendedRolloutNeedsVersion7AndTellsTheNodes(t *testing.T) {
-	for intended, version := range map[bool]int{false: 1, true: 7} {
+func TestIntendedRolloutTellsTheNodes(t *testing.T) {
+	for _, intended := range []bool{false, true} {
 		s := New()
 		start := Command{Op: OpRolloutStart, At: 1, Body: keeperapi.RolloutStart{Changes: []keeperapi.Assign{{Knob: "tap.on", Scope: keeperapi.Fleet, Value: "on"}},
 			Steps: []string{"1", "all"}, Intended: intended}}
@@ -209,8 +209,8 @@ func TestOnlyAnIntendedRolloutNeedsVersion7AndTellsTheNodes(t *testing.T) {
 			}
 			s.Apply(0, text)
 		}
-		if h, ok := s.HeldBy("gw-1", "tap.on"); !ok || h.Intended != intended || start.Needs() != version {
-			t.Errorf("intended %v: the node holds %+v, and the command needs version %d", intended, h, start.Needs())
+		if h, ok := s.HeldBy("gw-1", "tap.on"); !ok || h.Intended != intended {
+			t.Errorf("intended %v: the node holds %+v", intended, h)
 		}
 	}
 }

@@ -12,7 +12,7 @@ import (
 const rosterItem = "host-roster"
 
 // Roster records the states of the hosts, beyond Host.Keeper and Host.Gateway. Like the record of the stores, it travels
-// as a document, so that keepers can still go back to release 0.6.0. They drop it then, so no command may depend on it.
+// as a document, because release 0.8.0 has no other command for it.
 // It knows hosts by the hashes of their tokens, because names are reused.
 type Roster struct {
 	Members       []string       `json:"members,omitempty"` // those without a keeper
@@ -46,7 +46,7 @@ func RosterDocument(r Roster, audit string) keeperapi.Document {
 	return recordDocument(rosterItem, rosterChange{r, audit})
 }
 
-// takeRoster keeps the roster that a document carries, if it carries one. It makes no revision, as older keepers make none.
+// takeRoster keeps the roster that a document carries, if it carries one. It makes no revision.
 func (s *State) takeRoster(t *turn, d *keeperapi.Document) {
 	var change rosterChange
 	if d.Item != rosterItem || json.Unmarshal(d.Content, &change) != nil {

@@ -30,7 +30,7 @@ type image struct {
 	Placed    *keeperapi.Placement                            `json:"placement,omitempty"`
 	Trust     *Trust                                          `json:"trust,omitempty"`
 	Documents map[string]*document                            `json:"documents,omitempty"`
-	Stores    *keeperapi.Stores                               `json:"stores,omitempty"` // older releases drop it; see stores.go
+	Stores    *keeperapi.Stores                               `json:"stores,omitempty"`
 }
 
 // Snapshot returns the whole state of now, yet to be encoded: that takes 45 ms

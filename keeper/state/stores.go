@@ -8,8 +8,8 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
-// The record of the stores travels as a document to which no knob refers. Keepers of releases 0.3.0 and 0.4.0 apply that
-// command and later drop the document, so they can still join. They lose the record, and the nodes bring it back.
+// The record of the stores travels as a document to which no knob refers, because release 0.8.0 has no other command
+// for it.
 
 // RecordStores returns the command that replaces the record of the stores.
 func RecordStores(record *keeperapi.Stores) Command {

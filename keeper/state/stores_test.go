@@ -20,7 +20,7 @@ func TestRecordOfTheStoresOutlastsItsDocument(t *testing.T) {
 	}
 	record := &keeperapi.Stores{ID: "id", Revision: 3, Shards: []keeperapi.Store{{Generation: 2, Copies: 1, Replicas: []keeperapi.Replica{{Node: "a", Dir: "d"}}}}}
 	apply(RecordStores(record), 1)
-	if written, _ := s.Versions(); written != versionDocuments || len(s.Documents()) != 0 {
+	if written, _ := s.Versions(); written != VersionBase || len(s.Documents()) != 0 {
 		t.Errorf("the record needs version %d, and adds the items %v", written, s.Documents())
 	}
 	apply(Command{Op: OpDocument, Body: keeperapi.Document{ID: "doc-other", Item: "settings"}}, 2*uploadGraceMS)

@@ -23,8 +23,7 @@ type Trust struct {
 	Removed     map[string]Removed    `json:"removed,omitempty"`      // by name
 	RevokedKeys [][]byte              `json:"revoked_keys,omitempty"` // of removed keepers
 	Replaced    []string              `json:"replaced,omitempty"`     // token hashes of replaced hosts; they outlast the reuse of a name
-	// Departed has the token hashes of the hosts whose names have left Removed. No command depends on it, so keepers of
-	// earlier releases may drop it.
+	// Departed has the token hashes of the hosts whose names have left Removed.
 	Departed []string `json:"departed,omitempty"`
 
 	Former []keeperapi.FormerHost `json:"former,omitempty"`

@@ -128,7 +128,7 @@ func TestRestoreKeepsTheOperatorsTokens(t *testing.T) {
 		t.Fatalf("%s, %v", got, err)
 	}
 	c := Command{Op: OpRestore, At: start, Body: body}
-	if must(t, s, c); c.Needs() != 5 {
+	if must(t, s, c); c.Needs() != VersionBase {
 		t.Errorf("the command has version %d", c.Needs())
 	}
 	for secret, want := range map[string]bool{"admin": true, "maria": true, "old ci": true, "new ci": false, "old admin": false} {

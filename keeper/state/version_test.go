@@ -89,8 +89,8 @@ func TestFieldsHaveAVersion(t *testing.T) {
 	}
 	for op, body := range bodies {
 		c := Command{Op: op, Body: body}
-		if first := fmt.Sprintf("%d %s.", c.Needs(), op); !slices.ContainsFunc(listed, func(l string) bool { return strings.HasPrefix(l, first) }) {
-			t.Errorf("%s is written as version %d, the list says another", op, c.Needs())
+		if c.Needs() != VersionBase {
+			t.Errorf("%s is written as version %d, although it uses nothing new", op, c.Needs())
 		}
 	}
 }

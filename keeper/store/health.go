@@ -80,10 +80,7 @@ func judge(before Health, m seen, l look) Health {
 	case r == nil:
 		h.OK, h.Reason = false, "not responding"
 	default:
-		h.LastIndex = r.LastIndex
-		if r.Committed != nil { // release 0.1.0 does not tell; its log may hold what no leader has committed
-			h.LastIndex = *r.Committed
-		}
+		h.LastIndex = r.Committed // its log may also hold what no leader has committed
 		if r.LeaderID != l.self {
 			h.OK, h.Reason = false, "follows a different leader, or has no leader"
 			h.Known = !before.Since.IsZero() // the first round can come before the news of the election

@@ -265,7 +265,7 @@ type reply struct {
 	LeaderAddress string   `json:"leader_address,omitempty"`
 	Term          uint64   `json:"term"`
 	LastIndex     uint64   `json:"last_index"`
-	Committed     *uint64  `json:"committed,omitempty"`
+	Committed     uint64   `json:"committed"`
 	Applied       uint64   `json:"applied"`
 	Reads         int      `json:"reads,omitempty"`   // as in call
 	Trouble       string   `json:"trouble,omitempty"` // why the disk refused the last write
@@ -311,7 +311,7 @@ func (s *Store) status() reply {
 	r.Applied, _ = s.machine.applied.Get()
 	_, r.Reads = s.machine.machine.Versions()
 	r.DiskFree = diskFree(s.cfg.Dir)
-	r.Committed = new(s.raft.CommitIndex())
+	r.Committed = s.raft.CommitIndex()
 	if err := cmp.Or(s.retry.trouble(), s.disk.log.trouble()); err != nil {
 		r.Trouble = err.Error()
 	}

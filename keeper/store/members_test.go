@@ -67,13 +67,13 @@ func TestNextRemembers(t *testing.T) {
 	f(6, good, true, 5, "")
 	f(7, good, true, 5, "b")
 	// Its log is as long as the leader's, of which it takes nothing.
-	stuck := &reply{ID: "b", LeaderID: "a", LastIndex: 10, Committed: new(uint64(8)), Trouble: "no room"}
+	stuck := &reply{ID: "b", LeaderID: "a", LastIndex: 10, Committed: 8, Trouble: "no room"}
 	f(8, stuck, true, 5, "b")
 	f(9, stuck, false, 9, "")
 	if why := known["b"].Reason; why != "behind; disk error: no room" {
 		t.Errorf("reason %q", why)
 	}
-	stuck.Committed = new(uint64(9)) // it moves
+	stuck.Committed = 9 // it moves
 	f(10, stuck, true, 10, "")
 	l.members = nil
 	if known, _ = next(known, l); len(known) != 0 {

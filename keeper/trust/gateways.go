@@ -36,10 +36,6 @@ func (s *Service) InviteGateways(ctx context.Context, by Caller, i keeperapi.Inv
 	case gatewayToken(t, i.ID()) >= 0: // the request was repeated
 		return nil
 	}
-	// An older keeper would forget the token.
-	if err := s.cfg.Member.Supports(ctx, state.VersionGateways); err != nil {
-		return err
-	}
 	roster.GatewayTokens = slices.Clone(roster.GatewayTokens)
 	if len(roster.GatewayTokens) >= gatewayTokensMax {
 		ended := slices.IndexFunc(roster.GatewayTokens, func(g state.GatewayToken) bool { return s.cfg.State.CheckGatewayToken(g, now) != nil })

@@ -24,9 +24,7 @@ type leader struct {
 	key     []byte
 }
 
-func (l *leader) Status() keeperapi.Status            { return keeperapi.Status{} }
-func (l *leader) Supports(context.Context, int) error { return nil }
-
+func (l *leader) Status() keeperapi.Status { return keeperapi.Status{} }
 func (l *leader) Propose(_ context.Context, c state.Command) (r keeperapi.Result, err error) {
 	c.At = keeperapi.TimeOf(l.now)
 	text, err := state.Encode(c)
@@ -83,9 +81,6 @@ func (l *leader) retire(token string) {
 
 func TestGatewayTakesNoNameOrRole(t *testing.T) {
 	l := newLeader(t)
-	if written, _ := l.state.Versions(); written >= state.VersionGateways {
-		t.Error("the join token alone rules out a rollback")
-	}
 	const taken = "already in the fleet"
 	l.gives(taken, l.join("a", "m", "10.0.0.2", "10.0.0.2"))
 	l.gives(taken, l.join("a", "a", "10.0.0.1", "10.0.0.1"))

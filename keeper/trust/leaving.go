@@ -7,6 +7,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/storeplan"
+	"github.com/pushfleet/pushfleet/keeper/roles"
 	"github.com/pushfleet/pushfleet/keeper/state"
 )
 
@@ -104,15 +105,12 @@ func (s *Service) HandOver(ctx context.Context, by Caller, name string, recorded
 	if s.outlook.Load() == nil {
 		return &keeperapi.HandOver{Pending: []string{"the keepers are looking for spare hosts"}}, nil
 	}
-	step, tooOld := s.next(ctx, s.Fleet())
+	step := roles.Next(s.Fleet())
 	out := &keeperapi.HandOver{Pending: append([]string{}, step.Pending...), Blocked: step.Blocked[name]}
 	if step.Remove != "" && step.Remove != name {
 		out.Pending = append(out.Pending, step.Remove+" is being removed")
 	}
-	if len(out.Pending) > 0 || out.Blocked != "" {
-		return out, nil
-	}
-	return out, tooOld
+	return out, nil
 }
 
 // handOverReplica takes one step for a node that was set up by hand, and so has no recorded state.

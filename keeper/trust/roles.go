@@ -75,7 +75,7 @@ func (s *Service) stepHosts(ctx context.Context, absent roles.Absences) error {
 	}
 	defer s.LockHosts()()
 	f, before := s.Fleet(), s.outlook.Load()
-	step, tooOld := s.next(ctx, f)
+	step := roles.Next(f)
 	var err error
 	// A removal waits for one round, so that a command that is watching can make it, and gets the response.
 	if step.Remove == "" || before != nil && before.step.Remove == step.Remove {
@@ -85,28 +85,13 @@ func (s *Service) stepHosts(ctx context.Context, absent roles.Absences) error {
 		step.Blocked = map[string]string{step.Remove: err.Error()}
 	}
 	s.outlook.Store(&outlook{f, step})
-	return errors.Join(tooOld, err, s.retireGateways(ctx, f, absent))
+	return errors.Join(err, s.retireGateways(ctx, f, absent))
 }
 
 // isRecovering reports whether pushctl recover is at work on this host.
 func (s *Service) isRecovering() bool {
 	_, err := os.Stat(s.cfg.Identity.Path(identity.SurvivorFile))
 	return err == nil
-}
-
-// next is roles.Next. If a keeper's release is too old for a promotion, it returns that refusal and the step after it.
-func (s *Service) next(ctx context.Context, f *roles.Fleet) (step roles.Step, tooOld error) {
-	step = roles.Next(f)
-	if step.Promote == "" {
-		return step, nil
-	}
-	err := s.cfg.Member.Supports(ctx, (&state.Command{Body: state.Promotion{}}).Needs())
-	if !hasCode(err, keeperapi.CodeVersion) {
-		return step, nil
-	}
-	without := *f
-	without.Standby = nil
-	return roles.Next(&without), err
 }
 
 func hasCode(err error, codes ...keeperapi.Code) bool {

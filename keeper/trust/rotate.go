@@ -46,13 +46,7 @@ func (s *Service) Rotate(ctx context.Context, by Caller, r *keeperapi.RotateRequ
 		return err
 	}
 	rotation := state.Rotation{What: r.What, Step: t.CA.Step, CA: new(pki.Succeed(t.CA.Current, ca, now))}
-	err = s.commit(ctx, by, state.OpRotate, rotation)
-	if no, ok := errors.AsType[*keeperapi.Error](err); ok && no.Code == keeperapi.CodeVersion { // a removal cannot wait for an upgrade
-		s.cfg.Log.Warn("cannot record the retired CA, so new CA files will not work with earlier backups: run pushctl backup", "err", err)
-		rotation.CA.Retired = ""
-		err = s.commit(ctx, by, state.OpRotate, rotation)
-	}
-	return err
+	return s.commit(ctx, by, state.OpRotate, rotation)
 }
 
 // phase remembers since when the leader has seen a step of a ring.

@@ -46,8 +46,6 @@ type Member interface {
 	Status() keeperapi.Status
 	Propose(context.Context, state.Command) (keeperapi.Result, error)
 	Remove(ctx context.Context, id string) error
-	// Supports returns a refusal unless all keepers read the commands of a version.
-	Supports(ctx context.Context, version int) error
 }
 
 // Config is what a Service needs; it does not change.

@@ -155,10 +155,6 @@ func nodeTarget(ctx context.Context, node *pushdapi.Client, grant pushdapi.Check
 	if stats.Auth.Mode != "none" {
 		err = node.GrantCheck(ctx, grant)
 	}
-	if app.IsNotFound(err) {
-		t.skip = "this node's release has no credential for checks; upgrade the node"
-		return t, nil
-	}
 	if err != nil {
 		return nil, err
 	}

@@ -90,7 +90,7 @@ func closedLook(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, q
 	a := app.Ask(ctx, nodes, func(ctx context.Context, c *pushdapi.Client) ([]table.ClosedRow, error) {
 		rows, err := c.SelectClosed(ctx, q.selection, q.reason, n)
 		if err != nil {
-			return nil, explainOldNode(err)
+			return nil, err
 		}
 		rows = slices.DeleteFunc(rows, func(r pushdapi.ClosedRow) bool { return !q.matches(&r) })
 		node := app.NodeName(ctx, c)

@@ -83,11 +83,7 @@ func gatherEvents(ctx context.Context, nodes []*pushdapi.Client, q pushdapi.Hist
 	a := app.Ask(ctx, nodes, func(ctx context.Context, node *pushdapi.Client) (*pushdapi.FleetHistory, error) {
 		q := q
 		q.Here = node != nodes[0]
-		events, err := node.SearchHistory(ctx, q)
-		if app.IsNotFound(err) {
-			err = errors.New("this release of pushd keeps no history; upgrade it")
-		}
-		return events, err
+		return node.SearchHistory(ctx, q)
 	})
 	if len(a.Vals) == 0 {
 		return nil, a.Err()

@@ -81,8 +81,6 @@ func (m *migrated) look(ctx context.Context, node *pushdapi.Client, alone *strin
 	switch {
 	case *alone != "" && !slices.Contains(m.Nodes, *alone):
 		return "restart " + table.Safe(*alone) + ", which has the messages, with --inbox 3 and the same --state-dir", nil
-	case in.Ready && len(in.Stores) == 0:
-		return "", fmt.Errorf("pushd %s does not report which nodes store messages: upgrade it first", table.Safe(s.Version))
 	case len(m.Nodes) == 0:
 		return "no node stores messages: start three nodes with --inbox 3", nil
 	case len(m.Nodes) < 3 && (brings || !in.Ready): // with a NATS elsewhere one is enough

@@ -3,7 +3,6 @@ package conns
 import (
 	"cmp"
 	"context"
-	"errors"
 	"slices"
 	"strings"
 
@@ -43,12 +42,4 @@ func checkApp(ctx context.Context, nodes []*pushdapi.Client, name string) error 
 	}
 	slices.Sort(known)
 	return app.Usagef("--app %s: no node has this application; the nodes have %s", table.Safe(name), table.Safe(cmp.Or(app.List(slices.Compact(known), "and"), "none")))
-}
-
-// explainOldNode replaces the error of a node that does not know labels.
-func explainOldNode(err error) error {
-	if e, ok := errors.AsType[*pushdapi.Error](err); ok && strings.HasPrefix(e.Message, "unknown parameter") {
-		e.Message = "this release of pushd cannot select or group connections; upgrade it"
-	}
-	return err
 }

@@ -92,7 +92,7 @@ func gatherTop(ctx context.Context, nodes []*pushdapi.Client, q pushdapi.TopQuer
 	}
 	return app.Ask(ctx, nodes, func(ctx context.Context, c *pushdapi.Client) (*pushdapi.Top, error) {
 		top, err := c.Top(ctx, q)
-		return top, explainOldNode(err)
+		return top, err
 	})
 }
 

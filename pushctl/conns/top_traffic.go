@@ -3,9 +3,7 @@ package conns
 import (
 	"cmp"
 	"context"
-	"errors"
 	"maps"
-	"net/http"
 	"slices"
 	"strings"
 
@@ -94,11 +92,7 @@ func trafficCommand(e *app.Env, r ranking) *cli.Command {
 
 func gatherTraffic(ctx context.Context, nodes []*pushdapi.Client, of string) *app.Answers[[]pushdapi.TrafficRow] {
 	return app.Ask(ctx, nodes, func(ctx context.Context, node *pushdapi.Client) ([]pushdapi.TrafficRow, error) {
-		rows, err := node.Traffic(ctx, of)
-		if e, ok := errors.AsType[*pushdapi.Error](err); ok && (e.Status == http.StatusNotFound || e.Code == "bad_query") {
-			err = errors.New("this release of pushd does not collect these statistics; upgrade the node")
-		}
-		return rows, err
+		return node.Traffic(ctx, of)
 	})
 }
 

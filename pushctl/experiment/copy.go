@@ -44,7 +44,7 @@ func StartKnobs(production []pushdapi.Knob, tried []Setting) (settings []Setting
 func byName(list []pushdapi.Knob) map[string]pushdapi.Knob {
 	m := map[string]pushdapi.Knob{}
 	for _, k := range list {
-		m[knob.ReleasedName(k.Name)] = k
+		m[knob.DeclaredName(k.Name)] = k
 	}
 	return m
 }
@@ -58,7 +58,7 @@ func (k *knobs) planCopy(ctx context.Context, production []pushdapi.Knob, sameRe
 	}
 	k.production = byName(production)
 	for _, have := range own {
-		name := knob.ReleasedName(have.Name)
+		name := knob.DeclaredName(have.Name)
 		want, known := k.production[name]
 		otherDefault := !sameRelease && want.Value == want.Default && !slices.Contains(machineDefaults(), name)
 		switch {

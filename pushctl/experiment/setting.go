@@ -28,7 +28,7 @@ func ParseSetting(text string) (Setting, error) {
 	if !ok || name == "" || value == "" {
 		return Setting{}, fmt.Errorf("%q is not a setting: write KNOB=VALUE, for example gc.percent=400", text)
 	}
-	return Setting{knob.ReleasedName(name), value}, nil
+	return Setting{knob.DeclaredName(name), value}, nil
 }
 
 // ParseSweep reads NAME=V1,V2,…, at least two values and at most SweepMax.

@@ -6,7 +6,6 @@ import (
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 )
 
@@ -24,7 +23,7 @@ func knobsInReach(t *app.Typing) []knobWord {
 		return knobsOfNode(t)
 	}
 	for _, k := range ks {
-		out = append(out, knobWord{knob.CurrentName(k.Name), k.Help, k.Decl.Values})
+		out = append(out, knobWord{k.Name, k.Help, k.Decl.Values})
 	}
 	return out
 }
@@ -40,7 +39,7 @@ func knobsOfNode(t *app.Typing) []knobWord {
 	}
 	var out []knobWord
 	for _, k := range ks {
-		w := knobWord{knob.CurrentName(k.Name), k.Value + " " + k.Unit + "  " + k.Help, k.Values}
+		w := knobWord{k.Name, k.Value + " " + k.Unit + "  " + k.Help, k.Values}
 		if k.Type == "bool" && len(w.values) == 0 {
 			w.values = []string{"on", "off"}
 		}

@@ -144,7 +144,7 @@ func configSet(f *app.Fleet, c *cli.Context) error {
 	}
 	info, err := f.PutDocument(c.Context, keeperapi.DocumentRequest{Document: d})
 	if err != nil {
-		return oldKeepers(err)
+		return err
 	}
 	if f.ForPeople() {
 		fmt.Fprintln(f.Out, strings.Join(table.Document(info, f.Wide()), "\n"))
@@ -173,19 +173,6 @@ func mergeSettings(ctx context.Context, f *app.Fleet, d *keeperapi.Document) (ui
 	maps.Copy(values, changes)
 	d.Content = values.TOML()
 	return last, err
-}
-
-// lacksConfig reports whether the error comes from keepers of a release without the routes for configuration.
-func lacksConfig(err error) bool {
-	e, ok := errors.AsType[*keeperapi.Error](err)
-	return ok && e.Code == keeperapi.CodeNotFound && strings.Contains(e.Message, "/v1/config")
-}
-
-func oldKeepers(err error) error {
-	if lacksConfig(err) {
-		return errors.New("the keepers run a release that cannot distribute configuration: upgrade all keepers")
-	}
-	return err
 }
 
 func configUnsetCommand(e *app.Env) *cli.Command {

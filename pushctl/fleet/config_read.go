@@ -17,7 +17,7 @@ import (
 func namedItems(f *app.Fleet, c *cli.Context) ([]keeperapi.KnobInfo, error) {
 	all, err := f.Config(c.Context, f.Read)
 	if err != nil || c.NArg() == 0 {
-		return all, oldKeepers(err)
+		return all, err
 	}
 	item, err := itemArg(c)
 	return slices.DeleteFunc(all, func(k keeperapi.KnobInfo) bool { return k.Name != item.Knob() }), err

@@ -90,8 +90,6 @@ const drainLook = 250 * time.Millisecond
 func (d *drain) run(ctx context.Context, order pushdapi.DrainOrder) (now pushdapi.Drain, err error) {
 	now, err = d.node.Drain(ctx, order)
 	switch {
-	case app.IsNotFound(err):
-		return now, fmt.Errorf("%s: this version of pushd cannot drain gradually: stop the node instead, which disconnects its clients within drain.window", d.name)
 	case err != nil:
 		return now, fmt.Errorf("%s: %w", d.name, err)
 	case now.Again:

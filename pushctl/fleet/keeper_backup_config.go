@@ -36,10 +36,10 @@ func (b *backupFile) addConfig(f *app.Fleet, c *cli.Context) error {
 		if err == nil {
 			b.Config, err = f.ExportDocuments(c.Context, passphrase)
 		}
-		return oldKeepers(err)
+		return err
 	}
 	items, err := f.Config(c.Context, f.Read)
-	if err != nil && !lacksConfig(err) {
+	if err != nil {
 		return err
 	}
 	if b.ConfigOmitted = slices.ContainsFunc(items, func(k keeperapi.KnobInfo) bool { return len(k.Values) > 0 }); b.ConfigOmitted {
@@ -73,5 +73,5 @@ func (b *backupFile) uploadConfig(f *app.Fleet, c *cli.Context) error {
 			_, err = f.PutDocument(c.Context, keeperapi.DocumentRequest{Document: d})
 		}
 	}
-	return oldKeepers(err)
+	return err
 }

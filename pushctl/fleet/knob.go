@@ -40,7 +40,7 @@ func Knob(e *app.Env) *cli.Command {
 }
 
 // knobArg returns the first argument as the name that keepers and nodes of every version know.
-func knobArg(c *cli.Context) string { return knob.ReleasedName(c.Args().First()) }
+func knobArg(c *cli.Context) string { return knob.DeclaredName(c.Args().First()) }
 
 func localFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "local", Usage: "bypass the keepers and use this machine's node, or the nodes given with --node"}

@@ -45,7 +45,7 @@ func knobEdit(f *app.Fleet, c *cli.Context) error {
 		return err
 	}
 	last := lastChange(ks)
-	ks = slices.DeleteFunc(ks, func(k keeperapi.KnobInfo) bool { return !knob.NameContains(k.Name, c.Args().First()) })
+	ks = slices.DeleteFunc(ks, func(k keeperapi.KnobInfo) bool { return !strings.Contains(k.Name, knob.DeclaredName(c.Args().First())) })
 	if len(ks) == 0 {
 		return app.Usagef("knob edit: no knob name contains %q: see pushctl knob list", c.Args().First())
 	}

@@ -143,9 +143,6 @@ func settingRows(ctx context.Context, o *app.Options, node, name string) ([]tabl
 	}
 	a := app.Ask(ctx, nodes, func(ctx context.Context, c *pushdapi.Client) (rows []table.SettingRow, err error) {
 		all, err := c.Settings(ctx)
-		if app.IsNotFound(err) {
-			return nil, errors.New("the node runs a release that cannot explain its settings: upgrade it, or run pushfleetd check-config on its host")
-		}
 		if err != nil {
 			return nil, err
 		}

@@ -121,7 +121,7 @@ func knobRollback(f *app.Fleet, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	r := keeperapi.Rollback{To: to, Knobs: knob.ReleasedNames(c.Args().Tail()), IfRev: ifRev(c), NowAll: c.Bool("now")}
+	r := keeperapi.Rollback{To: to, Knobs: knob.DeclaredNames(c.Args().Tail()), IfRev: ifRev(c), NowAll: c.Bool("now")}
 	a, err := commitRollback(c.Context, f, r, ask)
 	return answer(f, a, err, "")
 }

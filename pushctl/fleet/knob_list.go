@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
@@ -43,7 +44,7 @@ func fleetKnobList(f *app.Fleet, c *cli.Context) error {
 	}
 	word, changed := c.Args().First(), c.Bool("changed")
 	ks = slices.DeleteFunc(ks, func(k keeperapi.KnobInfo) bool {
-		return !knob.NameContains(k.Name, word) || changed && len(k.Values) == 0
+		return !strings.Contains(k.Name, knob.DeclaredName(word)) || changed && len(k.Values) == 0
 	})
 	v := app.Rows(ks, func() []string { return table.FleetKnobs(ks, f.Now(), f.Wide(), f.Style) })
 	return f.Print(v)
@@ -52,7 +53,7 @@ func fleetKnobList(f *app.Fleet, c *cli.Context) error {
 func localKnobList(o *app.Options, nodes []*pushdapi.Client, c *cli.Context) error {
 	word, changed := c.Args().First(), c.Bool("changed")
 	return localKnobs(c.Context, o, nodes, func(k *pushdapi.Knob) bool {
-		return knob.NameContains(k.Name, word) && (!changed || k.Value != k.Default)
+		return strings.Contains(k.Name, knob.DeclaredName(word)) && (!changed || k.Value != k.Default)
 	})
 }
 

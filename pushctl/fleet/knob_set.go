@@ -96,7 +96,7 @@ func assigned(c *cli.Context) ([]string, error) {
 		return nil, app.Usagef("%s: %s has no value: %s", app.Short(c.Command), args[len(args)-1], "give NAME VALUE pairs")
 	}
 	for i := 0; i < len(args); i += 2 {
-		args[i] = knob.ReleasedName(args[i])
+		args[i] = knob.DeclaredName(args[i])
 	}
 	return args, nil
 }
@@ -247,7 +247,7 @@ func knobUnsetCommand(e *app.Env) *cli.Command {
 }
 
 func knobUnset(f *app.Fleet, c *cli.Context) error {
-	names := knob.ReleasedNames(c.Args().Slice())
+	names := knob.DeclaredNames(c.Args().Slice())
 	a, err := unset(f, c, names)
 	if err == nil && a.Error == nil && len(a.Changes) == 0 {
 		err = misnamed(f, c.Context, names)
@@ -352,7 +352,7 @@ func hold(f *app.Fleet, c *cli.Context, off bool) error {
 		name = "all knobs"
 	}
 	return f.Print(app.One(a, func() []string {
-		return []string{fmt.Sprintf("%s  %s  %s", table.Rev(a.Revision), table.KnobName(name), verb)}
+		return []string{fmt.Sprintf("%s  %s  %s", table.Rev(a.Revision), table.Safe(name), verb)}
 	}))
 }
 

@@ -31,7 +31,7 @@ func knobWatchCommand(e *app.Env) *cli.Command {
 }
 
 func knobWatch(f *app.Fleet, c *cli.Context) error {
-	w := &eventWatch{Fleet: f, names: knob.ReleasedNames(c.Args().Slice()), nodes: c.Bool("nodes"), show: f.Printer()}
+	w := &eventWatch{Fleet: f, names: knob.DeclaredNames(c.Args().Slice()), nodes: c.Bool("nodes"), show: f.Printer()}
 	return f.Watch(c.Context, c.Uint64("from"), w.frame)
 }
 

@@ -187,9 +187,9 @@ func (k knobFile) fill(s keeperapi.Scope, prefix string, in map[string]any) erro
 		if err != nil {
 			return fmt.Errorf("%s in [%s]: %w", name, s, err)
 		}
-		name = knob.ReleasedName(name)
+		name = knob.DeclaredName(name)
 		if _, twice := k[s][name]; twice {
-			return fmt.Errorf("%s occurs twice in [%s]: remove one", knob.BothNames(name), s)
+			return fmt.Errorf("%s occurs twice in [%s]: remove one", name, s)
 		}
 		k.put(s, name, text)
 	}

@@ -34,9 +34,6 @@ func refusedWith(err error, code keeperapi.Code) bool {
 	return refused && refusal.Code == code
 }
 
-// needsUpgrade reports whether a keeper's release is too old for a spare to take over. A removal must not wait for that.
-func needsUpgrade(err error) bool { return refusedWith(err, keeperapi.CodeVersion) }
-
 // begin records the removal if the keepers can, and returns when the host can be removed. It updates the plan.
 func (h *handOver) begin(ctx context.Context, token string, plan *keeperapi.Removal) error {
 	recorded, err := h.f.BeginRemoval(ctx, h.name, keeperapi.LeaveRequest{Token: token, Why: h.why})
@@ -53,8 +50,6 @@ func (h *handOver) begin(ctx context.Context, token string, plan *keeperapi.Remo
 		return h.unfinished("this command was interrupted")
 	case ctx.Err() != nil:
 		return interruptedRemoval(h.name)
-	case needsUpgrade(err):
-		return nil
 	}
 	return err
 }

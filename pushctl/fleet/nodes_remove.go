@@ -174,10 +174,6 @@ func awaitRemoval(f *app.Fleet, c *cli.Context, r *keeperapi.Removal) error {
 	if err == nil && r.Successor != "" {
 		err = (&handOver{f: f, name: r.Node, recorded: true}).await(c.Context)
 	}
-	if needsUpgrade(err) {
-		fmt.Fprintln(f.Err, table.Safe("warning: "+r.Successor+" takes over the keeper only after all keepers are upgraded: "+err.Error()))
-		r.Successor, err = "", nil
-	}
 	if err != nil || r.Store == "" {
 		return err
 	}

@@ -59,10 +59,7 @@ func rebalance(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, ra
 			continue
 		}
 		got, err := nodes[now.From[i]].Drain(ctx, pushdapi.DrainOrder{Rate: rate, Connections: give})
-		switch {
-		case app.IsNotFound(err):
-			err = fmt.Errorf("%s: this version of pushd cannot move clients gradually", table.Safe(s.Node))
-		case err == nil && got.Again:
+		if err == nil && got.Again {
 			err = fmt.Errorf("%s is already moving clients to other nodes; that operation continues unchanged", table.Safe(s.Node))
 		}
 		failed = errors.Join(failed, err)

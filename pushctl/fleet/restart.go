@@ -66,10 +66,7 @@ func (r *restart) one(ctx context.Context, node *pushdapi.Client, was *pushdapi.
 	if err := app.Ask(ctx, hosts, func(ctx context.Context, n *pushdapi.Client) (*pushdapi.Stats, error) { return n.Stats(ctx) }).Err(); err != nil {
 		return fmt.Errorf("cannot restart while another node is unavailable: %w", err)
 	}
-	switch err := node.Restart(ctx, pushdapi.RestartOrder{DryRun: true}); {
-	case app.IsNotFound(err):
-		return fmt.Errorf("pushd %s cannot restart itself: use systemctl restart pushd", table.Safe(was.Version))
-	case err != nil:
+	if err := node.Restart(ctx, pushdapi.RestartOrder{DryRun: true}); err != nil {
 		return err
 	}
 	if err := r.awaitLogins(ctx, node.Stats); err != nil {

@@ -91,9 +91,6 @@ type upgrade struct {
 
 func (u *upgrade) one(ctx context.Context, node *pushdapi.Client, was *pushdapi.Stats) error {
 	end, err := node.Upgrade(ctx, func(step string) { fmt.Fprintf(u.Err, "%s: %s\n", table.Safe(was.Node), table.Safe(step)) })
-	if app.IsNotFound(err) {
-		return fmt.Errorf("pushd %s cannot hand over its connections: restart the node instead, and its clients will reconnect", table.Safe(was.Version))
-	}
 	if err != nil {
 		return err
 	}

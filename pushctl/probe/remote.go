@@ -12,7 +12,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
-// ErrNoService means that a node cannot run probes: its host's probe service is off, or the node is too old.
+// ErrNoService means that a node cannot run probes: its host's probe service is off.
 var ErrNoService = errors.New("no probe service")
 
 // Remote probes a node through the probe service of the node's host. It needs the role admin, and no local privileges.
@@ -69,7 +69,6 @@ func (r Remote) CPU(ctx context.Context, o CPUOptions) (*CPUReport, error) {
 		return nil, err
 	}
 	last.Report.stacks = last.Stacks
-	last.Report.Work = work(last.Stacks) // an older service reports none
 	return last.Report, nil
 }
 

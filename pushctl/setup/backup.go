@@ -135,7 +135,7 @@ func (h *host) writeBackup(ctx context.Context, o *app.Options, w io.Writer, pas
 	}
 	export, err := f.Export(ctx)
 	if err != nil {
-		return fmt.Errorf("cannot export the fleet: %w; check that this host's keeper runs this release", err)
+		return fmt.Errorf("cannot export the fleet: %w; check this host's keeper with pushctl keeper status", err)
 	}
 	if export.Backup.Revision < current.Revision {
 		return errors.New("this host's keeper is behind the leader: try again, or see pushctl keeper status")

@@ -2,7 +2,6 @@ package setup
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
 	"slices"
 	"strings"
@@ -46,13 +45,6 @@ func revoke(f *app.Fleet, c *cli.Context) error {
 		return fmt.Errorf("the join token was revoked, but its gateways are unknown: %w", err)
 	}
 	r := &revocation{Revoked: id, Gateways: joinedWith(t, id)}
-	if slices.ContainsFunc(t.Hosts, func(h keeperapi.HostInfo) bool { return h.State == keeperapi.HostGateway && h.JoinToken == "" }) {
-		const unknown = "the keepers run an earlier release, which cannot list the token's gateways: find them with pushctl nodes, and run pushctl nodes remove for each"
-		if c.Bool("remove") {
-			return app.Partial(errors.New("the join token was revoked, but " + unknown))
-		}
-		fmt.Fprintln(f.Err, "warning:", unknown)
-	}
 	if c.Bool("remove") {
 		if err := r.remove(f, c, t); err != nil {
 			return fmt.Errorf("the join token was revoked, but the leak is not closed yet, so repeat the command: %w", err)

@@ -23,7 +23,7 @@ const gatewayTokenLife = 90 * 24 * time.Hour
 // joinToken lets one machine join, or any number of gateways.
 type joinToken struct {
 	operator bool
-	shadow   bool   // so that an older pushctl refuses the token instead of setting up a regular node
+	shadow   bool   // the token sets up a shadow
 	gateway  bool   // likewise
 	pin      string // of the fleet's CA
 	secret   string

@@ -141,7 +141,7 @@ func confirmed(ctx context.Context, f *app.Fleet) (*keeperapi.PlacementStatus, e
 		case err != nil || len(s.Behind) == 0:
 			return s, err
 		case waited > confirmMax:
-			return nil, fmt.Errorf("the new shard assignment has not been confirmed by %s: start or upgrade these nodes, or run pushctl nodes forget for nodes that no longer exist", table.Safe(health.Names(s.Behind)))
+			return nil, fmt.Errorf("the new shard assignment has not been confirmed by %s: start these nodes, or run pushctl nodes forget for nodes that no longer exist", table.Safe(health.Names(s.Behind)))
 		case waited > time.Second:
 			progress.Tell("waiting for " + table.Safe(health.Names(s.Behind)))
 		}

@@ -47,7 +47,7 @@ func Advice(s *pushdapi.Stats, drain []TopRow) []string {
 
 // ProblemAdvice is a problem's message, followed by its next command.
 func ProblemAdvice(p *pushdapi.Problem) string {
-	return knobText(p.Message) + orNone(p.Next != "" && p.Next != "pushctl stats", ": "+Safe(p.Next))
+	return Safe(p.Message) + orNone(p.Next != "" && p.Next != "pushctl stats", ": "+Safe(p.Next))
 }
 
 // willCap counts the growing queues that hit their limit soon, and the time to

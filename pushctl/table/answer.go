@@ -92,7 +92,7 @@ func deltas(rev string, ds []keeperapi.Delta, st Style) []string {
 		if i > 0 {
 			first.S = ""
 		}
-		row := []Text{first, {S: KnobName(d.Knob)}, {S: deltaText(d)}}
+		row := []Text{first, {S: Safe(d.Knob)}, {S: deltaText(d)}}
 		if scoped {
 			row = append(row, Text{S: "on " + ScopeName(d.Scope)})
 		}
@@ -224,7 +224,7 @@ func nodeDiffs(a *keeperapi.Answer, wide bool, st Style) []string {
 	g := &Grid{Columns: []Column{{Head: "NODE", Key: true}, {Head: "KNOB"}, {Head: "NOW", Right: true}, {Head: "FROM", Flex: true},
 		{Head: "THEN", Right: true}, {Head: "FROM", Flex: true}}}
 	for _, d := range a.Diff[:min(most, len(a.Diff))] {
-		g.Rows = append(g.Rows, []Text{{S: Safe(d.Node)}, {S: KnobName(d.Knob)}, {S: heldText(d.Old)}, {S: heldFrom(d.OldScope)},
+		g.Rows = append(g.Rows, []Text{{S: Safe(d.Node)}, {S: Safe(d.Knob)}, {S: heldText(d.Old)}, {S: heldFrom(d.OldScope)},
 			{S: heldText(d.New)}, {S: heldFrom(d.NewScope)}})
 	}
 	lines := append([]string{""}, g.Lines(st.Columns(wide), st)...)

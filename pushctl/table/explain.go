@@ -102,7 +102,7 @@ func Sets(rows []SetRow, now time.Time, wide bool, st Style) []string {
 		if r.Until != 0 {
 			why = strings.TrimSuffix("for "+remains(r.Until, now)+" more; "+why, "; ")
 		}
-		g.Rows = append(g.Rows, []Text{{S: KnobName(r.Knob)}, {S: ScopeName(r.Scope)}, {value(r.Value), Warn}, {S: value(r.Default)},
+		g.Rows = append(g.Rows, []Text{{S: Safe(r.Knob)}, {S: ScopeName(r.Scope)}, {value(r.Value), Warn}, {S: value(r.Default)},
 			{S: when(r.At.Go(), now)}, {S: Safe(or(r.Who))}, {S: why}})
 	}
 	return g.Lines(st.Columns(wide), st)
@@ -134,7 +134,7 @@ func NodeValues(rows []NodeValue, a, b string, wide bool, st Style) []string {
 		g.Columns = append(g.Columns, Column{Head: "FROM", Flex: true})
 	}
 	for _, r := range rows {
-		row := []Text{{S: KnobName(r.Knob)}, {value(r.A), Warn}, {S: heldFrom(r.FromA)}, {S: value(r.B)}}
+		row := []Text{{S: Safe(r.Knob)}, {value(r.A), Warn}, {S: heldFrom(r.FromA)}, {S: value(r.B)}}
 		if b != "" {
 			row = append(row, Text{S: heldFrom(r.FromB)})
 		}
@@ -152,7 +152,7 @@ func Drifts(ds []keeperapi.Drift, wide bool, st Style) []string {
 	local := false
 	for _, d := range ds {
 		local = local || d.Reason == keeperapi.DriftLocal
-		g.Rows = append(g.Rows, []Text{{S: Safe(d.Node)}, {S: KnobName(d.Knob)}, {S: heldText(d.Want)}, {heldText(d.Have), Warn}, {S: driftText(d.Reason)}})
+		g.Rows = append(g.Rows, []Text{{S: Safe(d.Node)}, {S: Safe(d.Knob)}, {S: heldText(d.Want)}, {heldText(d.Have), Warn}, {S: driftText(d.Reason)}})
 	}
 	lines := append(g.Lines(st.Columns(wide), st), "")
 	if local {

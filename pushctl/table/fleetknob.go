@@ -42,7 +42,7 @@ func fleetKnobCells(k *keeperapi.KnobInfo, now time.Time, wide bool) []Text {
 	if k.Last > 0 {
 		rev = Rev(k.Last)
 	}
-	return []Text{{S: KnobName(k.Name)}, {listed(val, wide), mark}, {S: def}, {S: elsewhere(k, now)}, {S: listedRange(declRange(&k.Decl), k.Decl.Values, wide)},
+	return []Text{{S: Safe(k.Name)}, {listed(val, wide), mark}, {S: def}, {S: elsewhere(k, now)}, {S: listedRange(declRange(&k.Decl), k.Decl.Values, wide)},
 		{S: acts(k.Acts)}, {S: or(k.Risk)}, {S: units.Count(k.Nodes)}, {S: rev}, {S: last}, {S: Safe(k.Help)}}
 }
 
@@ -185,7 +185,7 @@ func Freezes(fs []keeperapi.Freeze, now time.Time, wide bool, st Style) []string
 	g := &Grid{Columns: []Column{{Head: "KNOB"}, {Head: "BY", Flex: true}, {Head: "SINCE", Right: true}, {Head: "WHY", Flex: true}, {Head: "FROM", Wide: true}}}
 	for i := range fs {
 		f := &fs[i]
-		what := KnobName(f.Knob)
+		what := Safe(f.Knob)
 		if f.Knob == keeperapi.AllKnobs {
 			what = "* (all)"
 		}

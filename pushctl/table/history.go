@@ -43,7 +43,7 @@ func History(rows []HistoryRow, floor uint64, several bool, now time.Time, wide 
 		{Head: "CHANGE", Flex: true}, {Head: "WHO", Flex: true}, {Head: "WHY", Flex: true}, {Head: "FROM", Wide: true}}}
 	for i := range rows {
 		c := &rows[i].Change
-		g.Rows = append(g.Rows, []Text{{S: Rev(c.Revision)}, {S: when(c.At.Go(), now)}, {S: KnobName(rows[i].Knob)}, {S: ScopeName(c.Scope)},
+		g.Rows = append(g.Rows, []Text{{S: Rev(c.Revision)}, {S: when(c.At.Go(), now)}, {S: Safe(rows[i].Knob)}, {S: ScopeName(c.Scope)},
 			{S: what(c)}, {S: Safe(or(c.Who))}, {S: Safe(c.Why)}, {S: Safe(or(c.From))}})
 	}
 	lines := g.Lines(st.Columns(wide), st)
@@ -126,18 +126,18 @@ func eventText(e *keeperapi.Event) string {
 	case keeperapi.KindNodeHealth:
 		return who + "is " + Safe(e.Value)
 	case keeperapi.KindFreeze, keeperapi.KindThaw:
-		return KindText(e.Kind) + " " + KnobName(e.Knob)
+		return KindText(e.Kind) + " " + Safe(e.Knob)
 	}
 	if !e.ChangesValues() {
 		return KindText(e.Kind) + orNone(e.Node != "", " "+Safe(e.Node))
 	}
 	switch e.Kind {
 	case keeperapi.KindRolloutStep:
-		return KnobName(e.Knob) + " " + value(e.Value) + " on " + eventScope(e) + " (step of " + Safe(e.Rollout) + ")"
+		return Safe(e.Knob) + " " + value(e.Value) + " on " + eventScope(e) + " (step of " + Safe(e.Rollout) + ")"
 	case keeperapi.KindRolloutAbort, keeperapi.KindRolloutBroke, keeperapi.KindRolloutExpire:
-		return KnobName(e.Knob) + " " + value(e.Old) + " rolled back on " + eventScope(e) + " (" + KindText(e.Kind) + ")"
+		return Safe(e.Knob) + " " + value(e.Old) + " rolled back on " + eventScope(e) + " (" + KindText(e.Kind) + ")"
 	}
-	s := KnobName(e.Knob) + " " + saidAt(e.Scope, e.Old) + " → " + saidAt(e.Scope, e.Value) + " on " + eventScope(e)
+	s := Safe(e.Knob) + " " + saidAt(e.Scope, e.Old) + " → " + saidAt(e.Scope, e.Value) + " on " + eventScope(e)
 	if e.Kind != keeperapi.KindSet && e.Kind != keeperapi.KindUnset {
 		s += " (" + KindText(e.Kind) + ")"
 	}
@@ -162,7 +162,7 @@ func Audits(as []keeperapi.Audit, now time.Time, wide bool, st Style) []string {
 	}
 	g := &Grid{Columns: []Column{{Head: "REV", Right: true}, {Head: "WHEN", Right: true}, {Head: "WHO", Flex: true}, {Head: "WHAT", Flex: true}, {Head: "WHY", Flex: true}, {Head: "FROM", Wide: true}}}
 	for _, a := range as {
-		g.Rows = append(g.Rows, []Text{{S: Rev(a.Revision)}, {S: when(a.At.Go(), now)}, {S: Safe(or(a.Who))}, {S: knobText(a.What)}, {S: Safe(a.Why)}, {S: Safe(or(a.From))}})
+		g.Rows = append(g.Rows, []Text{{S: Rev(a.Revision)}, {S: when(a.At.Go(), now)}, {S: Safe(or(a.Who))}, {S: Safe(a.What)}, {S: Safe(a.Why)}, {S: Safe(or(a.From))}})
 	}
 	return g.Lines(st.Columns(wide), st)
 }

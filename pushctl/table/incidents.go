@@ -49,11 +49,11 @@ func statusImpact(r *health.Report, entry *health.Impact, withConsequences, wide
 	for _, effect := range effects {
 		lines = append(lines, labelled("compared", Safe(effect.Compared))...)
 	}
-	lines = append(lines, labelled("likely cause", knobText(entry.Cause))...)
+	lines = append(lines, labelled("likely cause", Safe(entry.Cause))...)
 	var also []string
 	for _, effect := range entry.Effects {
-		if effect.Evidence != entry.Cause && !slices.Contains(also, knobText(effect.Evidence)) && (wide || len(also) < 2) {
-			also = append(also, knobText(effect.Evidence))
+		if effect.Evidence != entry.Cause && !slices.Contains(also, Safe(effect.Evidence)) && (wide || len(also) < 2) {
+			also = append(also, Safe(effect.Evidence))
 		}
 	}
 	if entry.CauseCode != "" && withConsequences {
@@ -77,9 +77,9 @@ func consequences(r *health.Report, code string, wide bool) (texts []string) {
 		switch {
 		case f.CausedBy != code:
 		case wide:
-			texts = append(texts, Safe(strings.TrimSpace(f.Component+" "+strings.Join(f.Where, ", ")))+": "+knobText(f.Message))
+			texts = append(texts, Safe(strings.TrimSpace(f.Component+" "+strings.Join(f.Where, ", ")))+": "+Safe(f.Message))
 		default:
-			texts = append(texts, Safe(strings.TrimSpace(f.Component+" "+health.Names(f.Where)))+": "+knobText(f.Message))
+			texts = append(texts, Safe(strings.TrimSpace(f.Component+" "+health.Names(f.Where)))+": "+Safe(f.Message))
 		}
 	}
 	return texts
@@ -87,7 +87,7 @@ func consequences(r *health.Report, code string, wide bool) (texts []string) {
 
 func changeLines(changes []timeline.Entry, now time.Time) (texts []string) {
 	for _, e := range changes {
-		texts = append(texts, clock(e.At, now)+" "+Safe(e.Sources[0])+": "+knobText(e.String()))
+		texts = append(texts, clock(e.At, now)+" "+Safe(e.Sources[0])+": "+Safe(e.String()))
 	}
 	return texts
 }

@@ -7,7 +7,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
@@ -16,12 +15,6 @@ type KnobRow struct {
 	Node string `json:"node"`
 	pushdapi.Knob
 }
-
-// KnobName returns the name under which a knob is shown.
-func KnobName(name string) string { return Safe(knob.CurrentName(name)) }
-
-// knobText is Safe for a text that may mention renamed knobs.
-func knobText(text string) string { return Safe(knob.CurrentNamesIn(text)) }
 
 // Knobs renders the list; only knobs that were changed show their default.
 func Knobs(rows []KnobRow, wide bool, st Style) []string {
@@ -41,7 +34,7 @@ func Knobs(rows []KnobRow, wide bool, st Style) []string {
 			mark, def = Warn, listed(k.Default, wide)
 			changed++
 		}
-		g.Rows = append(g.Rows, []Text{{S: Safe(name(k.Node))}, {S: KnobName(k.Name)}, {listed(k.Value, wide), mark}, {S: def},
+		g.Rows = append(g.Rows, []Text{{S: Safe(name(k.Node))}, {S: Safe(k.Name)}, {listed(k.Value, wide), mark}, {S: def},
 			{S: listedRange(knobRange(&k.Knob), k.Values, wide)}, {S: acts(k.Acts)}, {S: k.Risk}, {S: k.Source}, {S: Safe(k.Why)}, {S: k.Help}})
 	}
 	g.Columns[0].Wide = !several
@@ -96,7 +89,7 @@ func Knob(k *KnobRow, now time.Time, st Style) []string {
 		from += `, "` + Safe(k.Why) + `"`
 	}
 	unit := orNone(k.Unit != "" && !strings.HasSuffix(k.Value, k.Unit) && k.Type == "int", " "+k.Unit)
-	head := st.Apply(Strong, KnobName(k.Name)+" = "+value(k.Value)+unit)
+	head := st.Apply(Strong, Safe(k.Name)+" = "+value(k.Value)+unit)
 	lines := []string{head + "   " + from}
 	lines = append(lines, Block(k.Help, "  ")...)
 	return append(lines, Block(fmt.Sprintf("default %s, range %s, %s, risk %s, on %s",
@@ -134,7 +127,7 @@ func KnobChange(node string, c *pushdapi.KnobChange, unit string) string {
 	if c.Old == c.New {
 		what = value(c.New) + ", unchanged"
 	}
-	return strings.Join([]string{rev, KnobName(c.Name), what + orNone(unit != "", "  "+unit), Safe(node), Acts(c.Acts)}, "  ")
+	return strings.Join([]string{rev, Safe(c.Name), what + orNone(unit != "", "  "+unit), Safe(node), Acts(c.Acts)}, "  ")
 }
 
 // FleetKnob explains one knob over the fleet.
@@ -143,7 +136,7 @@ func FleetKnob(k *keeperapi.KnobInfo, now time.Time, wide bool, st Style) []stri
 	if v := At(k, keeperapi.Fleet); v != nil {
 		val, from = v.Value.Value, ValueFrom(v, now)
 	}
-	head := KnobName(k.Name) + " = " + Quantity(&k.Decl, val)
+	head := Safe(k.Name) + " = " + Quantity(&k.Decl, val)
 	lines := side(head, from, st)
 	lines = append(lines, Block(Safe(k.Help), "  ")...)
 	lines = append(lines, Block(Declared(&k.Decl)+", on "+units.Plural(int64(k.Nodes), "node")+

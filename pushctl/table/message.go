@@ -288,7 +288,7 @@ func (t *Trail) notes(now time.Time) (lines []string) {
 		say("NOT SEEN: %s: history.bytes_max is 0.", Safe(strings.Join(off, ", ")))
 	}
 	if len(t.UnansweredNodes) > 0 {
-		say("NOT SEEN: %s: no response, or a release without a history.", Safe(strings.Join(t.UnansweredNodes, ", ")))
+		say("NOT SEEN: %s: no response.", Safe(strings.Join(t.UnansweredNodes, ", ")))
 	}
 	return lines
 }

@@ -152,7 +152,7 @@ func everybody(s keeperapi.Scope) string {
 func assignments(r *keeperapi.Rollout) string {
 	var items []string
 	for _, k := range slices.Sorted(maps.Keys(r.Values)) {
-		items = append(items, KnobName(k)+" "+value(r.Values[k]))
+		items = append(items, Safe(k)+" "+value(r.Values[k]))
 	}
 	return strings.Join(items, ", ")
 }

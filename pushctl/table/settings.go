@@ -56,7 +56,7 @@ func settingLines(rows []SettingRow, st Style) (lines []string) {
 		if len(variants) == 1 && len(rows) > 1 {
 			where = "all " + units.Plural(int64(len(rows)), "node")
 		}
-		lines = append(lines, st.Apply(Strong, KnobName(s.Name))+" on "+where)
+		lines = append(lines, st.Apply(Strong, Safe(s.Name))+" on "+where)
 		lines = append(lines, sourceLines(s)...)
 	}
 	return lines

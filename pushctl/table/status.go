@@ -166,7 +166,7 @@ func statusProblem(f *health.Finding, now time.Time, wide bool, st Style, also, 
 	}
 	indent := strings.Repeat(" ", statusSeverity)
 	lines := []string{st.Apply(stateMark(f.Severity), Pad(strings.ToUpper(Safe(f.Severity)), statusSeverity, false)) + strings.Join(title, "  ")}
-	lines = append(lines, Block(knobText(f.Message), indent)...)
+	lines = append(lines, Block(Safe(f.Message), indent)...)
 	if f.Next != "" {
 		lines = append(lines, indent+st.Apply(Strong, Safe(f.Next)))
 	}
@@ -180,7 +180,7 @@ func statusDifferences(all []health.Difference, st Style) []string {
 	g := &Grid{Columns: []Column{{Head: "START SETTING"}, {Head: "VALUE"}, {Head: "NODES"}}}
 	for _, d := range all {
 		for _, value := range d.Values() {
-			g.Rows = append(g.Rows, []Text{{S: knobText(d.Setting)}, {S: cmp.Or(Safe(value), "default")}, {S: Safe(health.Names(d.Nodes[value]))}})
+			g.Rows = append(g.Rows, []Text{{S: Safe(d.Setting)}, {S: cmp.Or(Safe(value), "default")}, {S: Safe(health.Names(d.Nodes[value]))}})
 		}
 	}
 	return append([]string{""}, g.Lines(0, st)...)

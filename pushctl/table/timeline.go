@@ -44,11 +44,11 @@ func Timeline(r *timeline.Report, wide bool, st Style) (lines []string) {
 		}
 		head := at.Format(layout) + "  " + sources[i] + strings.Repeat(" ", max(0, width-Width(sources[i]))) + "  "
 		if wide {
-			lines = append(lines, head+"["+Safe(e.Kind)+"] "+knobText(e.String()))
+			lines = append(lines, head+"["+Safe(e.Kind)+"] "+Safe(e.String()))
 			continue
 		}
 		indent := strings.Repeat(" ", len(layout)+width+4)
-		for _, text := range Wrap(knobText(e.String()), "", Columns-len(indent)) {
+		for _, text := range Wrap(Safe(e.String()), "", Columns-len(indent)) {
 			lines, head = append(lines, head+text), indent
 		}
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/api/teewire"
-	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/internal/text/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/experiment"
@@ -109,7 +108,7 @@ func typedKnobs(t *app.Typing) (knobs []pushdapi.Knob) {
 	}
 	declared, _ := app.AskFleet(t, (*keeperapi.Client).Knobs)
 	for _, k := range declared {
-		knobs = append(knobs, pushdapi.Knob{Name: knob.CurrentName(k.Name), Help: k.Help})
+		knobs = append(knobs, pushdapi.Knob{Name: k.Name, Help: k.Help})
 	}
 	if node := t.Node(); node != nil && len(knobs) == 0 {
 		knobs, _ = node.Knobs(t.Ctx)

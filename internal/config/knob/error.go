@@ -28,7 +28,7 @@ func (e *Error) Error() string { return e.Message }
 
 func unknownName(name string, names []string) *Error {
 	msg := fmt.Sprintf("there is no knob %q", name)
-	if near := Closest(name, WithCurrentNames(names)); near != "" {
+	if near := Closest(name, names); near != "" {
 		msg += fmt.Sprintf("; did you mean %s?", near)
 	} else {
 		msg += "; see pushctl knob list"
@@ -52,7 +52,7 @@ func brokenRule(sentence string, edits []edit) *Error {
 // refuse makes the error of a text that is no value of the knob, or of a value
 // out of range: it always names the knob, the text and what is allowed.
 func (k *declared) refuse(code Code, text, reason string) *Error {
-	return &Error{code, k.spec.Name, fmt.Sprintf("%s: %.1024q %s; allowed: %s", BothNames(k.spec.Name), text, reason, k.rangeText())}
+	return &Error{code, k.spec.Name, fmt.Sprintf("%s: %.1024q %s; allowed: %s", k.spec.Name, text, reason, k.rangeText())}
 }
 
 // rangeText prints what is allowed: "16 to 65536 messages", "on or off".

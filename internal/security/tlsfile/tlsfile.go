@@ -205,7 +205,7 @@ type Certificate struct {
 	Failing string    `json:"failing,omitempty"` // why newer files are not in use
 	// EndsWithCA is set if the keepers cannot extend the certificate, because their CA expires too.
 	EndsWithCA bool `json:"ends_with_ca,omitempty"`
-	// LastQuarter is when the last quarter of the lifetime begins. It is zero for a CA, and from earlier releases.
+	// LastQuarter is when the last quarter of the lifetime begins. It is zero for a CA.
 	LastQuarter time.Time `json:"last_quarter,omitzero"`
 }
 

@@ -91,7 +91,7 @@ func Compare(in Input) *Check {
 	case !in.Production.To.Known():
 		c.doubt(Lower, "the traffic is from a release before 0.8.0, which does not mirror TLS, tokens, publish requests and the sizes of groups")
 	case !in.Shadow.To.Known():
-		c.doubt(Unknown, "the shadow did not report its work, because it is overloaded or runs a release before 0.8.0")
+		c.doubt(Unknown, "the shadow did not report its work, because it is overloaded")
 	case in.Production.seconds() <= 0 || in.Shadow.seconds() <= 0 || c.Load <= 0:
 		c.doubt(Unknown, "the measurement was too short to compare the shadow with production")
 	default:

@@ -23,7 +23,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 		Help: "This setting has no effect. It is still accepted for compatibility."}, 1<<20, 1<<10, 1<<28)
 	return Knobs{
 		Bytes: r.Bytes(knob.Spec{Name: "link.bytes_max", Risk: knob.Medium,
-			Help: `Size of the outgoing queue that this node keeps for each of the other nodes. When a queue is full, publishers wait for the time set by "publish.queue_wait". If it is still full, their messages are dropped with the reason "link_full". The resend buffer, which holds published messages until the other nodes confirm them, has four times this size.`},
+			Help: `Size of the outgoing queue that this node keeps for each of the other nodes. When a queue is full, publishers wait for the time set by "publish.inbox_wait". If it is still full, their messages are dropped with the reason "link_full". The resend buffer, which holds published messages until the other nodes confirm them, has four times this size.`},
 			16<<20, 1<<20, 4<<30),
 		Silence: r.Duration(knob.Spec{Name: "link.silence_max", Risk: knob.Medium,
 			Help: `How long another node may be unresponsive. After this time, other nodes take over its partitions, and messages for its own clients are dropped with the reason "unreachable".`},

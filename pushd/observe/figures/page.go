@@ -67,7 +67,7 @@ func loops(p *prom.Page, s *pushdapi.Stats) {
 	}
 	each("pushd_loop_connections", "Connections that the loop owns.", func(l *pushdapi.Loop) float64 { return float64(l.Conns) })
 	each("pushd_loop_queued_messages", "Messages queued for the loop's connections.", func(l *pushdapi.Loop) float64 { return float64(l.Queued) })
-	each("pushd_loop_inbox", "Items in the event loop's queue, which loop.queue_items_max limits. Unrelated to the message store.", func(l *pushdapi.Loop) float64 { return float64(l.Inbox) })
+	each("pushd_loop_inbox", "Items in the event loop's queue, which inbox.items_max limits. Unrelated to the message store.", func(l *pushdapi.Loop) float64 { return float64(l.Inbox) })
 	each("pushd_loop_turn_p99_seconds", "99th percentile of the duration of an event loop iteration.", func(l *pushdapi.Loop) float64 { return l.TurnP99 })
 	p.Family("pushd_loop_delivered_rate", "gauge", "Data frames that the loop wrote per second, decayed over the window.")
 	silent := map[int]float64{}

@@ -59,7 +59,7 @@ func (r *Reader) checkDeleted(ctx context.Context, requests []*request, oldest u
 // complete returns the position up to which the client is known to lack no message.
 func (q *request) complete() uint64 { return max(q.got.From, q.idleUpto) }
 
-// queryDigest returns the doubts that a node's digest does not remove. Release 0.4.0 does not respond.
+// queryDigest returns the doubts that a node's digest does not remove.
 func (r *Reader) queryDigest(ctx context.Context, node string, doubts []doubt, oldest uint64) (remaining []doubt) {
 	if len(doubts) == 0 {
 		return nil

@@ -13,9 +13,8 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store/surplus"
 )
 
-// A node without a replica sends each request to a store node. Release 0.5.0 does not respond. Requests and results
-// consist of the fields of their types, as varints and as bytes with a length. Release 0.6.0 neither sends nor reads
-// the fields after the subject.
+// A node without a replica sends each request to a store node. Requests and results consist of the fields of their
+// types, as varints and as bytes with a length.
 const (
 	subjectPrefix = "push.c1."
 	servers       = 4 // goroutines, because each may wait for the disk
