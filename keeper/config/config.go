@@ -33,7 +33,6 @@ type Config struct {
 	Raft          string // for the other members, IP:PORT
 	RaftAdvertise string // HOST:PORT that they dial; "" = Raft
 	RaftTLS       store.TLSFiles
-	RaftLog       string        // of no effect, for files and units of release 0.1.0
 	Heartbeat     time.Duration // see store.Timing
 	Election      time.Duration
 
@@ -64,7 +63,6 @@ func Default(getenv func(string) string) Config {
 		Socket:    filepath.Join(settings.RuntimeDir(getenv, os.Geteuid(), "keeper"), "keeper.sock"),
 		API:       []string{"127.0.0.1:7410"},
 		Raft:      "127.0.0.1:7411",
-		RaftLog:   "wal",
 		Heartbeat: t.Heartbeat,
 		Election:  t.Election,
 		Join:      []string{},
@@ -154,8 +152,6 @@ func memberKeys() []key {
 			Value: settings.Text(func(c *Config) *string { return &c.RaftTLS.Key })},
 		{Name: "raft.tls_name", Flag: "raft-tls-name", Group: groupMembers, Arg: "NAME", Help: "DNS name that every keeper's certificate must contain",
 			Value: settings.Text(func(c *Config) *string { return &c.RaftTLS.Name })},
-		{Name: "raft.log", Flag: "raft-log", Group: groupMembers, Arg: "wal|bolt", Help: `has no effect; a log in the former "bolt" format is converted automatically`,
-			Value: settings.Choice(func(c *Config) *string { return &c.RaftLog }, "wal", "bolt")},
 		{Name: "raft.heartbeat", Flag: "raft-heartbeat", Group: groupMembers, Arg: "DURATION", Help: "how long a follower waits for the leader before it starts an election; use more than 10 times the round-trip time between keepers",
 			Value: settings.Duration(func(c *Config) *time.Duration { return &c.Heartbeat })},
 		{Name: "raft.election", Flag: "raft-election", Group: groupMembers, Arg: "DURATION", Help: "how long a candidate waits for votes; at least --raft-heartbeat",
@@ -189,9 +185,13 @@ func program() *settings.Program[Config] {
 		Sources: func(c *Config) settings.Sources { return c.Sources },
 		Unknown: func(c *Config) *[]string { return &c.UnknownVariables },
 		Keys:    keys(),
+		Ignored: ignoredKeys(),
 		Check:   (*Config).Check,
 	}
 }
+
+// ignoredKeys lists the keys that only the files of release 0.1.0 needed.
+func ignoredKeys() []string { return []string{"raft.log"} }
 
 // Recovery is what keeper recover is told.
 type Recovery struct {
@@ -223,11 +223,12 @@ func recoverProgram() *settings.Program[Recovery] {
 		Default: func(getenv func(string) string) Recovery { return Recovery{Config: Default(getenv), Output: "table"} },
 		Sources: func(r *Recovery) settings.Sources { return r.Sources },
 		Keys:    append(own, settings.Within(keys(), func(r *Recovery) *Config { return &r.Config })...),
+		Ignored: ignoredKeys(),
 		Check: func(r *Recovery, _ func(string) ([]byte, error)) settings.Problems {
 			return r.Collect(r.check)
 		},
 		Shown: func(k *settings.Key[Recovery]) bool {
-			return k.FlagOnly || slices.Contains([]string{"id", "state_dir", "raft.log"}, k.Name)
+			return k.FlagOnly || slices.Contains([]string{"id", "state_dir"}, k.Name)
 		},
 	}
 }

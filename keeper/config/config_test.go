@@ -171,7 +171,6 @@ func TestProblemsAreFoundAndSaidWell(t *testing.T) {
 	f("--raft-tls-ca /no.pem --raft-tls-cert /a.cert --raft-tls-key /a.key", "/no.pem contains no certificate")
 	f("--raft-tls-name keeper.test", "there are no certificates to check for the name \"keeper.test\"")
 	f("--id k/1 --state-dir s --socket t", "id:", "state_dir: \"s\": specify an absolute path", "socket: \"t\": specify an absolute path")
-	f("--raft-log memory", "\"memory\" is not one of wal, bolt")
 	f("--raft-heartbeat 1ms", "1ms is outside the range 5ms to 1m0s")
 	f("--raft-heartbeat 1s", "raft.election: 250ms is outside the range from the heartbeat timeout (1s) to 1m0s")
 	f("--bootstrap-expect 40", "40 is outside the range 0 to 32", "40 keepers are expected to form the cluster")

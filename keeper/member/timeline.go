@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/diagnosis/timeline"
-	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
+	"github.com/pushfleet/pushfleet/internal/security/certstate"
 	"github.com/pushfleet/pushfleet/internal/system/build"
 )
 
@@ -44,7 +44,7 @@ func (m *Member) watchChanges(ctx context.Context) {
 	}
 }
 
-func (m *Member) certificates() (all []tlsfile.Certificate) {
+func (m *Member) certificates() (all []certstate.Certificate) {
 	for _, flag := range slices.Sorted(maps.Keys(m.cfg.Certificates)) {
 		all = append(all, m.renewer.Describe(m.cfg.Certificates[flag].Describe(flag)))
 	}

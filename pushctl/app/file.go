@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"strings"
 	"syscall"
-	"time"
 
 	"github.com/pushfleet/pushfleet/internal/system/durable"
 	"github.com/pushfleet/pushfleet/internal/system/osfile"
@@ -24,20 +23,17 @@ const (
 	Private fs.FileMode = 0o600 // also applies to an existing file
 )
 
-// WriteFile writes a file that the user has named, or does nothing without a name. It follows symbolic
-// links, and streams into pipes and devices. A regular file changes only after write has succeeded.
+// WriteFile writes a file that the user has named, or does nothing without a name. It replaces a regular file after
+// write has succeeded, also behind a symbolic link, and streams into anything else.
 func WriteFile(name string, perm fs.FileMode, write func(io.Writer) error) error {
 	if name == "" {
 		return nil
 	}
-	old, err := os.Stat(name)
-	switch {
-	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		return cannotWrite(name, err)
-	case err == nil && !old.Mode().IsRegular():
-		err = writeStream(name, old, write)
-	default:
-		err = writeRegular(name, old, perm, write)
+	var err error
+	if target, ok := replaceable(name); ok {
+		err = replace(target, perm, write)
+	} else {
+		err = stream(name, perm, write)
 	}
 	// These errors are not wrapped, because Run takes them for a normal end of the output.
 	switch {
@@ -79,23 +75,18 @@ func Content(data []byte) func(io.Writer) error {
 // Writable checks that a file can be written, before a command spends time on its content.
 // It changes nothing, and does not try pipes and devices.
 func Writable(name string) error {
-	st, err := os.Stat(name)
-	if name == "" || err == nil && !st.Mode().IsRegular() && !st.IsDir() {
+	if info, err := os.Stat(name); err == nil && info.IsDir() {
+		return &fs.PathError{Op: "open", Path: name, Err: syscall.EISDIR}
+	}
+	target, ok := replaceable(name)
+	if name == "" || !ok {
 		return nil
 	}
-	if !errors.Is(err, fs.ErrNotExist) {
-		f, err := os.OpenFile(name, os.O_WRONLY, 0)
-		if err != nil {
-			return err
-		}
-		return f.Close()
-	}
-	target, _ := followLinks(name)
-	f, err := os.OpenFile(target, os.O_CREATE|os.O_EXCL|os.O_WRONLY, Shared)
+	temp, err := createBeside(target, Private)
 	if err != nil {
 		return err
 	}
-	return errors.Join(f.Close(), os.Remove(target))
+	return errors.Join(temp.Close(), os.Remove(temp.Name()))
 }
 
 func cannotWrite(name string, err error) error {
@@ -105,117 +96,86 @@ func cannotWrite(name string, err error) error {
 	return fmt.Errorf("cannot write %s: %w: choose a writable file in an existing directory", name, err)
 }
 
-// writeStream waits until a named pipe has a reader. It polls, because a signal does not end a blocking open.
-func writeStream(name string, info fs.FileInfo, write func(io.Writer) error) error {
+// replaceable returns the regular or missing file that a name stands for. ok is false for a pipe, a device, an open
+// descriptor and a link without a target.
+func replaceable(name string) (target string, ok bool) {
+	if _, err := os.Lstat(name); err != nil {
+		return name, true
+	}
+	info, statErr := os.Stat(name)
+	target, err := filepath.EvalSymlinks(name)
+	isDescriptor := strings.HasPrefix(name, "/dev/fd/") || strings.HasPrefix(name, "/dev/std") || strings.HasPrefix(name, "/proc/")
+	return target, statErr == nil && err == nil && info.Mode().IsRegular() && !isDescriptor
+}
+
+// stream writes into a file as it is. A named pipe blocks until it has a reader, so a signal must end the wait.
+func stream(name string, perm fs.FileMode, write func(io.Writer) error) error {
 	ctx, stop := untilInterrupted()
 	defer stop()
-	f, err := os.OpenFile(name, os.O_WRONLY|syscall.O_NONBLOCK, 0)
-	for errors.Is(err, syscall.ENXIO) && info.Mode()&fs.ModeNamedPipe != 0 && ctx.Err() == nil {
-		time.Sleep(20 * time.Millisecond)
-		f, err = os.OpenFile(name, os.O_WRONLY|syscall.O_NONBLOCK, 0)
-	}
-	if err != nil {
-		return cmp.Or(ctx.Err(), cannotWrite(name, err))
+	var f *os.File
+	opened := make(chan error, 1)
+	go func() { // ends when the pipe has a reader, or with the process
+		var err error
+		f, err = os.OpenFile(name, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, perm)
+		opened <- err
+	}()
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case err := <-opened:
+		if err != nil {
+			return cannotWrite(name, err)
+		}
 	}
 	defer context.AfterFunc(ctx, func() { f.Close() })()
-	err = errors.Join(write(f), f.Close())
+	err := errors.Join(write(f), f.Close())
 	return cmp.Or(ctx.Err(), err)
 }
 
-// linksMax is the kernel's limit for a chain of symbolic links.
-const linksMax = 40
-
-// followLinks returns the end of a chain of links, which need not exist. descriptor reports that the
-// chain leads to an open file, as /dev/fd/3 does.
-func followLinks(name string) (target string, descriptor bool) {
-	for range linksMax {
-		dir, _ := filepath.Split(name) // not cleaned: ".." may follow a link
-		resolved, _ := filepath.EvalSymlinks(dir)
-		if resolved == "/dev/fd" || strings.HasPrefix(resolved, "/proc/") && filepath.Base(resolved) == "fd" {
-			return name, true
-		}
-		next, err := os.Readlink(name)
-		if err != nil {
-			break
-		}
-		name = next
-		if !filepath.IsAbs(next) {
-			name = dir + next
-		}
+// createBeside creates a temporary file that can take the place of a file. It refuses a write-protected file.
+func createBeside(name string, perm fs.FileMode) (*os.File, error) {
+	if old, err := os.OpenFile(name, os.O_WRONLY, 0); err == nil {
+		old.Close()
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return nil, err
 	}
-	return name, false
+	dir, _ := filepath.Split(name) // not cleaned: ".." may follow a link
+	f, err := os.OpenFile(dir+".pushctl-"+rand.Text(), os.O_WRONLY|os.O_CREATE|os.O_EXCL, perm)
+	if failed, ok := errors.AsType[*fs.PathError](err); ok {
+		failed.Path = name
+	}
+	return f, err
 }
 
-// writeRegular fills a temporary file, and then renames it. Where a rename is impossible or would bypass
-// the existing file old, it copies the content into that file.
-func writeRegular(name string, old fs.FileInfo, perm fs.FileMode, write func(io.Writer) error) error {
-	private := perm == Private
-	if old != nil && !private {
-		if err := Writable(name); err != nil {
-			return cannotWrite(name, err)
-		}
-		perm = old.Mode().Perm()
-	}
-	target, inPlace := followLinks(name)
-	dir, _ := filepath.Split(target)
-	temp, err := os.OpenFile(dir+".pushctl-"+rand.Text(), os.O_RDWR|os.O_CREATE|os.O_EXCL, perm)
-	if err != nil && old != nil && !errors.Is(err, syscall.ENOSPC) && Writable(name) == nil {
-		inPlace = true
-		temp, err = os.CreateTemp("", ".pushctl-*")
-	}
+// replace fills a temporary file, and then renames it.
+func replace(name string, perm fs.FileMode, write func(io.Writer) error) error {
+	temp, err := createBeside(name, perm)
 	if err != nil {
 		return cannotWrite(name, err)
 	}
 	defer os.Remove(temp.Name())
 	defer temp.Close()
-	if old != nil && !inPlace {
-		inPlace = !prepareReplacement(temp, old, private)
+	if old, err := os.Stat(name); err == nil && perm != Private {
+		if inode, ok := osfile.InodeOf(old); ok {
+			_ = temp.Chown(inode.UID, inode.GID) // only root may give a file away
+		}
+		if err := temp.Chmod(old.Mode().Perm()); err != nil {
+			return cannotWrite(name, err)
+		}
 	}
 	if err := write(temp); err != nil {
 		return err
 	}
-	if inPlace {
-		return overwrite(name, temp, private)
-	}
 	if err := temp.Sync(); err != nil {
 		return cannotWrite(name, err)
 	}
-	err = os.Rename(temp.Name(), target)
-	if errors.Is(err, syscall.EBUSY) { // a file that is mounted into a container
-		return overwrite(name, temp, private)
+	if err := os.Rename(temp.Name(), name); err != nil {
+		return cannotWrite(name, errors.Unwrap(err))
 	}
-	if err != nil {
-		return cannotWrite(name, err)
-	}
+	dir, _ := filepath.Split(name)
 	err = durable.SyncDir(dir + ".")
 	if errors.Is(err, fs.ErrPermission) || errors.Is(err, syscall.EINVAL) { // a write-only directory, or a network file system
 		return nil
 	}
 	return err
-}
-
-// prepareReplacement gives temp the owner and mode of old unless it is private, and reports whether temp can replace old.
-func prepareReplacement(temp *os.File, old fs.FileInfo, private bool) bool {
-	st, ok := osfile.InodeOf(old)
-	if !ok || st.Links > 1 {
-		return false
-	}
-	return private || errors.Join(temp.Chown(st.UID, st.GID), temp.Chmod(old.Mode().Perm())) == nil
-}
-
-func overwrite(name string, from *os.File, private bool) error {
-	if private {
-		if err := os.Chmod(name, Private); err != nil {
-			return cannotWrite(name, err)
-		}
-	}
-	if _, err := from.Seek(0, io.SeekStart); err != nil {
-		return err
-	}
-	to, err := os.OpenFile(name, os.O_WRONLY|os.O_TRUNC, 0)
-	if err != nil {
-		return cannotWrite(name, err)
-	}
-	_, err = io.Copy(to, from)
-	return errors.Join(err, to.Sync(), to.Close())
 }

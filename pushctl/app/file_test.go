@@ -40,8 +40,7 @@ func TestWriteFileReachesTheDestination(t *testing.T) {
 	defer open.Close()
 	descriptor := fmt.Sprint("/dev/fd/", open.Fd())
 	f(descriptor, descriptor, Shared, 0o664)
-	noError(t, os.Link("a/file", "hard"))
-	f("hard", "a/file", Private, 0o600)
+	f("chain", "a/file", Private, 0o600)
 }
 
 func TestInterruptedWriteKeepsTheFileAndFails(t *testing.T) {

@@ -1,7 +1,7 @@
 package keeperapi
 
 import (
-	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
+	"github.com/pushfleet/pushfleet/internal/security/certstate"
 )
 
 // TxnRequest is the body of POST /v1/txn.
@@ -281,8 +281,8 @@ type Status struct {
 	UptimeMS       int64    `json:"uptime_ms"`
 	DiskFree       uint64   `json:"disk_free_bytes,omitempty"` // of this member; absent where that cannot be told
 
-	Certificates []tlsfile.Certificate `json:"certificates,omitempty"` // of this member
-	ACME         *ACMEStatus           `json:"acme,omitempty"`         // from the leader; nil without a domain or certificate
+	Certificates []certstate.Certificate `json:"certificates,omitempty"` // of this member
+	ACME         *ACMEStatus             `json:"acme,omitempty"`         // from the leader; nil without a domain or certificate
 	HostProblems
 
 	UnknownVariables []string `json:"unknown_variables,omitempty"` // begin with KEEPER_, but are not settings; at most 32

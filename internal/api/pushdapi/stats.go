@@ -6,7 +6,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/teewire"
 	"github.com/pushfleet/pushfleet/internal/metrics/counter"
 	"github.com/pushfleet/pushfleet/internal/metrics/hist"
-	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
+	"github.com/pushfleet/pushfleet/internal/security/certstate"
 )
 
 // Stats is one node at a glance. Rates are per second, times in seconds, sizes
@@ -61,12 +61,12 @@ type Stats struct {
 	// Checked is set if the node has evaluated the health rules, so that Problems is complete.
 	Checked bool `json:"checked,omitempty"`
 	// Settings are the start settings that the nodes of a fleet should have in common, by flag.
-	Settings       map[string]string     `json:"settings,omitempty"`
-	Certificates   []tlsfile.Certificate `json:"certificates,omitempty"`    // other than those in TLS
-	ProcessSeconds float64               `json:"process_seconds,omitempty"` // since the last start or upgrade
-	DrainedSeconds float64               `json:"drained_seconds,omitempty"` // since pushctl drain; 0 without a drain
-	ClosingSeconds float64               `json:"closing_seconds,omitempty"` // since a stopping process began to close its loops and its store
-	StoreDisk      *StoreDisk            `json:"store_disk,omitempty"`      // nil on a node without a replica
+	Settings       map[string]string       `json:"settings,omitempty"`
+	Certificates   []certstate.Certificate `json:"certificates,omitempty"`    // other than those in TLS
+	ProcessSeconds float64                 `json:"process_seconds,omitempty"` // since the last start or upgrade
+	DrainedSeconds float64                 `json:"drained_seconds,omitempty"` // since pushctl drain; 0 without a drain
+	ClosingSeconds float64                 `json:"closing_seconds,omitempty"` // since a stopping process began to close its loops and its store
+	StoreDisk      *StoreDisk              `json:"store_disk,omitempty"`      // nil on a node without a replica
 	// StaleSeconds is the age of Engine and Inbox while the NATS server is too busy with its disk to answer; otherwise 0.
 	StaleSeconds float64 `json:"stale_seconds,omitempty"`
 	// Figures are the node's levels, and its rates over 1, 10 and 100 s, by the

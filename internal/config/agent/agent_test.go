@@ -580,22 +580,3 @@ func TestLocalKnobOfWhichTheFleetSaysNothingIsDrift(t *testing.T) {
 		n.drifts("loops.count 2 8 local")
 	})
 }
-
-func TestWarnsAboutACommentInAStoredList(t *testing.T) {
-	for value, warns := range map[string]bool{"news,#,not,staff": true, "news,--,not,staff": true, "#a,*,room:*,b": false} {
-		synctest.Test(t, func(t *testing.T) {
-			n := fresh(t)
-			n.start(true)
-			defer n.end()
-			groups := knob.NewList(n.registry, knob.Spec{Name: "groups.public"}, "GROUP", func(s string) (string, error) { return s, nil })
-			n.tick(time.Now()) // finds the new knob
-			n.full(7, knobs{"groups.public": fleet(7, value)})
-			if got := strings.Join(groups.Get(), ","); got != value {
-				t.Errorf("got %q, want the stored value %q", got, value)
-			}
-			if strings.Contains(n.log.String(), `without the comment" knob=groups.public`) != warns {
-				t.Errorf("%s: want warning = %v in:\n%s", value, warns, n.log)
-			}
-		})
-	}
-}

@@ -9,7 +9,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/config/knob"
-	"github.com/pushfleet/pushfleet/internal/text/textlist"
 )
 
 // take puts a book in force as far as the registry takes it: a revision whole
@@ -240,10 +239,6 @@ func (a *Agent) apply(set map[string]target) error {
 		if c.Old != c.New {
 			a.changes = append(a.changes, c)
 			said = append(said, c.Name+" "+c.Old+" → "+c.New)
-		}
-		if c.Old != c.New && textlist.SeemsMisread(c.New) {
-			a.cfg.Log.Warn("a list seems to contain a comment or a blank before a *, so its words count as entries; set the knob again without the blank, or without the comment",
-				"knob", c.Name, "value", c.New)
 		}
 	}
 	if len(said) > 0 {

@@ -5,8 +5,6 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-
-	"github.com/pushfleet/pushfleet/internal/text/textlist"
 )
 
 // serviceLink matches NAME=VALUE of the variables that Kubernetes adds for each Service of a namespace.
@@ -37,7 +35,7 @@ func (p *Program[C]) checkEnvironment(w World) (unknown []string) {
 		case !known:
 			unknown = append(unknown, name)
 			w.Warn(fmt.Sprintf("the variable %s is not a setting, and is ignored; %s lists the settings", name, p.hint()))
-		case isSingle && textlist.FindComment(text) != "":
+		case isSingle && (strings.Contains(text, " #") || strings.Contains(text, "# ")):
 			w.Warn(fmt.Sprintf("the variable %s seems to contain a comment, which is read as part of the value; put comments on their own lines", name))
 		}
 	}

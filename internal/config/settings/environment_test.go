@@ -47,7 +47,7 @@ func TestCommentsInVariables(t *testing.T) {
 	f("OVEN_TIMER=a=news, #random; b=2", "o [] map[a:news, #random b:2]", "")
 	f("OVEN_TRAYS=2 # small", "refused", `trays: "2 # small"`)
 	f("OVEN_MODE=grill# hot", "refused", `mode.main: "grill# hot"`)
-	f("OVEN_RACKS=top # not bottom", "refused", `racks: contains the comment "# not bottom"`)
+	f("OVEN_RACKS=top # not bottom", "refused", `racks: has a comment or a stray blank in "top # not bottom"`)
 	for _, list := range []string{"\"top\"\t#not bottom", "top # first\nbottom", "top# not bottom", "top#not bottom", "# not bottom", "top // was a,b", "top ; not bottom", "top -- not bottom"} {
 		f("OVEN_RACKS="+list, "refused", "(from env OVEN_RACKS)")
 	}

@@ -45,6 +45,7 @@ func (l *loader[C]) file(path string, optional bool) {
 	delete(tree, "format")
 	leaves := map[string]any{}
 	flatten(leaves, "", tree)
+	maps.DeleteFunc(leaves, func(name string, _ any) bool { return slices.Contains(l.Ignored, name) })
 	if len(leaves) > keysMax {
 		l.problem("", fmt.Sprintf("the file has more than %d keys", keysMax), path)
 		return

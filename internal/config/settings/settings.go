@@ -15,7 +15,6 @@ import (
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/security/redact"
-	"github.com/pushfleet/pushfleet/internal/text/textlist"
 )
 
 // Program is what one command line can be told. C is its configuration.
@@ -37,6 +36,8 @@ type Program[C any] struct {
 	Sources func(*C) Sources
 	Keys    []Key[C]
 	Pairs   *Pairs[C] // nil: the program takes no NAME=VALUE
+	// Ignored are keys that a file may have, although they have no effect any more.
+	Ignored []string
 	// OtherVariables have the program's prefix and a meaning, but are not settings.
 	OtherVariables []string
 	// Unknown returns where Understand notes the other variables that have the prefix. It may be nil.
@@ -222,7 +223,6 @@ func (p *Program[C]) Understand(args []string, w World) (cfg C, ok bool, exit in
 		return cfg, false, ExitFine
 	}
 	problems, _ := errors.AsType[Problems](err)
-	p.warnOfCommas(&cfg, w)
 	unknown := p.checkEnvironment(w)
 	if p.Unknown != nil {
 		*p.Unknown(&cfg) = unknown
@@ -235,18 +235,6 @@ func (p *Program[C]) Understand(args []string, w World) (cfg C, ok bool, exit in
 		return cfg, false, ExitUsage
 	}
 	return cfg, true, ExitFine
-}
-
-func (p *Program[C]) warnOfCommas(cfg *C, w World) {
-	if p.Pairs == nil || w.Warn == nil {
-		return
-	}
-	pairs := p.Pairs.Map(cfg)
-	for _, name := range slices.Sorted(maps.Keys(pairs)) {
-		if warning := textlist.CommaWarning(name, pairs[name]); warning != "" {
-			w.Warn(warning)
-		}
-	}
 }
 
 func (p *Program[C]) report(w io.Writer, problems Problems) {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
+	"github.com/pushfleet/pushfleet/internal/security/certstate"
 )
 
 func soundFleet(nodes int) *View {
@@ -20,7 +20,7 @@ func soundFleet(nodes int) *View {
 	}
 	for _, id := range []string{"k1", "k2", "k3"} {
 		k := &keeperapi.Status{ID: id, LeaderID: "k2", NowMS: keeperapi.TimeOf(noon()), DiskFree: keeperapi.DiskLow,
-			Certificates: []tlsfile.Certificate{{Flag: "--raft-tls-cert", Expires: noon().AddDate(1, 0, 0)}}}
+			Certificates: []certstate.Certificate{{Flag: "--raft-tls-cert", Expires: noon().AddDate(1, 0, 0)}}}
 		for _, id := range []string{"k1", "k2", "k3"} {
 			k.Members = append(k.Members, keeperapi.Member{ID: id, Voter: true, Known: true, OK: true})
 		}

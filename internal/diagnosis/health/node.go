@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
+	"github.com/pushfleet/pushfleet/internal/security/certstate"
 	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
@@ -209,27 +209,27 @@ func proxiedWithoutAuth(s, _ *pushdapi.Stats) string {
 const clientCertificate = "--tls-cert"
 
 // CertificatesOf returns all certificates that a node serves.
-func CertificatesOf(s *pushdapi.Stats) []tlsfile.Certificate {
+func CertificatesOf(s *pushdapi.Stats) []certstate.Certificate {
 	if s.TLS == nil || s.TLS.Expires.IsZero() { // without a certificate, the node reports config_missing
 		return s.Certificates
 	}
-	return append([]tlsfile.Certificate{{Flag: clientCertificate, Expires: s.TLS.Expires, Failing: s.TLS.Failing, LastQuarter: s.TLS.LastQuarter}}, s.Certificates...)
+	return append([]certstate.Certificate{{Flag: clientCertificate, Expires: s.TLS.Expires, Failing: s.TLS.Failing, LastQuarter: s.TLS.LastQuarter}}, s.Certificates...)
 }
 
 // certificateCheck returns the message if a certificate has a problem at the time now.
-type certificateCheck func(c *tlsfile.Certificate, now time.Time) string
+type certificateCheck func(c *certstate.Certificate, now time.Time) string
 
-func expired(c *tlsfile.Certificate, now time.Time) string {
+func expired(c *certstate.Certificate, now time.Time) string {
 	return when(!c.Expires.After(now), "the certificate of %s expired at %s, so new connections fail; %s", c.Flag, c.Expires.UTC().Format("2006-01-02 15:04 MST"), renewalAdvice(c))
 }
 
-func expiring(c *tlsfile.Certificate, now time.Time) string {
+func expiring(c *certstate.Certificate, now time.Time) string {
 	left := c.Expires.Sub(now)
 	renewsLater := now.Before(c.LastQuarter) && !c.EndsWithCA // a short life is normal, unless the CA's end has cut it
 	return when(left > 0 && left < CertificateDays*24*time.Hour && !renewsLater, "the certificate of %s expires on %s; %s", c.Flag, c.Expires.UTC().Format(time.DateOnly), renewalAdvice(c))
 }
 
-func renewalAdvice(c *tlsfile.Certificate) string {
+func renewalAdvice(c *certstate.Certificate) string {
 	if c.EndsWithCA {
 		return "the fleet's CA ends at the same time: run pushctl rotate ca --ca-cert FILE --ca-key FILE"
 	}
@@ -239,11 +239,11 @@ func renewalAdvice(c *tlsfile.Certificate) string {
 	return "replace the file"
 }
 
-func refused(c *tlsfile.Certificate, _ time.Time) string {
+func refused(c *certstate.Certificate, _ time.Time) string {
 	return when(c.Failing != "", "cannot load the new certificate of %s, so the old one stays in use: %s", c.Flag, c.Failing)
 }
 
-func checkCertificates(all []tlsfile.Certificate, now time.Time, checks ...certificateCheck) string {
+func checkCertificates(all []certstate.Certificate, now time.Time, checks ...certificateCheck) string {
 	var found []string
 	for i := range all {
 		for _, check := range checks {

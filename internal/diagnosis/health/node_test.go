@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
+	"github.com/pushfleet/pushfleet/internal/security/certstate"
 )
 
 type stats = pushdapi.Stats
@@ -25,7 +25,7 @@ func sound(name string, at time.Time) *stats {
 		Latency:      pushdapi.Quantiles{P50: 0.001, P99: 0.9},
 		DroppedBy:    map[string]uint64{"overflow": 5000},
 		TLS:          &pushdapi.TLS{Waiting: 99, Expires: noon().AddDate(0, 0, 15)},
-		Certificates: []tlsfile.Certificate{{Flag: "--api-tls-cert", Expires: noon().AddDate(0, 0, 60)}},
+		Certificates: []certstate.Certificate{{Flag: "--api-tls-cert", Expires: noon().AddDate(0, 0, 60)}},
 		Inbox: &pushdapi.Inbox{Ready: true, Refused: 40, DroppedBy: map[string]uint64{pushdapi.InboxDisk: 3}, Write: pushdapi.Quantiles{P50: 0.9, P99: 8},
 			State: &pushdapi.StoreState{Leader: "gw-1", Bytes: 1e6, BytesMax: 4e9, Replicas: []pushdapi.ReplicaState{{Node: "gw-1", InSync: true}, {Node: "gw-2", InSync: true}, {Node: "gw-3", InSync: true}}}},
 		StoreDisk: &pushdapi.StoreDisk{FreeBytes: 1 << 30, TotalBytes: 1 << 40, SyncSeconds: 0.9},
@@ -263,7 +263,7 @@ func TestShortLivedCertificateIsHealthyUntilItsLastQuarter(t *testing.T) {
 	if message := onCertificates(expiring)(s, nil); message != "" {
 		t.Error(message)
 	}
-	cutShort := tlsfile.Certificate{Expires: s.TLS.Expires, LastQuarter: s.TLS.LastQuarter, EndsWithCA: true}
+	cutShort := certstate.Certificate{Expires: s.TLS.Expires, LastQuarter: s.TLS.LastQuarter, EndsWithCA: true}
 	if expiring(&cutShort, noon()) == "" {
 		t.Error("no warning of the end of the CA")
 	}

@@ -9,7 +9,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/diagnosis/timeline"
-	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
+	"github.com/pushfleet/pushfleet/internal/security/certstate"
 	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
@@ -335,7 +335,7 @@ func sumTokenKeys(v *View) string {
 
 func sumCertificates(v *View) (text string) {
 	var first time.Time
-	note := func(owner string, all []tlsfile.Certificate) {
+	note := func(owner string, all []certstate.Certificate) {
 		for _, c := range all {
 			if !first.IsZero() && !c.Expires.Before(first) {
 				continue

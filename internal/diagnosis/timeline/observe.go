@@ -3,7 +3,7 @@ package timeline
 import (
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
+	"github.com/pushfleet/pushfleet/internal/security/certstate"
 	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
@@ -52,13 +52,13 @@ func (t *Elections) Observe(now time.Time, leader string) []Event {
 // Certificates turns observations of a process's certificates into events. It recognizes a new
 // certificate by its expiry. The zero value is ready to use.
 type Certificates struct {
-	last map[string]tlsfile.Certificate // by flag
+	last map[string]certstate.Certificate // by flag
 }
 
 // Observe takes the certificates that are in use.
-func (t *Certificates) Observe(now time.Time, all []tlsfile.Certificate) (events []Event) {
+func (t *Certificates) Observe(now time.Time, all []certstate.Certificate) (events []Event) {
 	if t.last == nil {
-		t.last = map[string]tlsfile.Certificate{}
+		t.last = map[string]certstate.Certificate{}
 	}
 	const layout = "2006-01-02 15:04 MST"
 	for _, c := range all {

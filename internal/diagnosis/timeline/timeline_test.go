@@ -13,7 +13,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
+	"github.com/pushfleet/pushfleet/internal/security/certstate"
 )
 
 func newLog() *Log { return NewLog(slog.New(slog.DiscardHandler)) }
@@ -177,9 +177,9 @@ func TestCertificates(t *testing.T) {
 	var c Certificates
 	var got []Event
 	first, second := time.Unix(0, 0), time.Unix(86400, 0)
-	for _, now := range []tlsfile.Certificate{{Expires: first}, {Expires: first, Failing: "bad key"}, {Expires: first, Failing: "bad key"}, {Expires: second}, {Expires: second}} {
+	for _, now := range []certstate.Certificate{{Expires: first}, {Expires: first, Failing: "bad key"}, {Expires: first, Failing: "bad key"}, {Expires: second}, {Expires: second}} {
 		now.Flag = "--tls-cert"
-		got = append(got, c.Observe(first, []tlsfile.Certificate{now})...)
+		got = append(got, c.Observe(first, []certstate.Certificate{now})...)
 	}
 	if texts(got) != "refused a new certificate for --tls-cert, bad key|loaded a new certificate for --tls-cert, valid until 1970-01-02 00:00 UTC" {
 		t.Error(texts(got))

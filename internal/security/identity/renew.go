@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/security/certstate"
 	"github.com/pushfleet/pushfleet/internal/security/pki"
 	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
 	"github.com/pushfleet/pushfleet/internal/timing/backoff"
@@ -93,7 +94,7 @@ func (r *Renewer) schedule() (validFrom, renewAt time.Time) {
 }
 
 // Describe adds a failing renewal to the state of the renewed certificate. r may be nil.
-func (r *Renewer) Describe(c tlsfile.Certificate) tlsfile.Certificate {
+func (r *Renewer) Describe(c certstate.Certificate) certstate.Certificate {
 	if r != nil && c.Failing == "" {
 		if why := r.failing.Load(); why != nil {
 			c.Failing = *why

@@ -80,7 +80,7 @@ func TestFilesAsPeopleBringThem(t *testing.T) {
 	f(leaf+middle[:100], key, "corrupt or truncated")
 	f(leaf, strings.ReplaceAll(key, "PRIVATE", "ENCRYPTED PRIVATE"), "passphrase")
 	f(leaf, strings.Replace(key, "\n", "\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-128-CBC,00\n\n", 1), "passphrase")
-	f("\xff\xfe-\x00-", key, "UTF-16")
+	f("\xff\xfe-\x00-", key, "truncated")
 	f("\xfe\xff\x00"+strings.Join(strings.Split(leaf, ""), "\x00"), strings.ReplaceAll(key, "\n", "\r"), "chain: leaf")
 	f(root+middle, key, "does not match")
 	if _, err := tlsfile.Roots("ca", []byte(bom+root)); err != nil {

@@ -14,6 +14,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/security/certstate"
 	"github.com/pushfleet/pushfleet/internal/system/osfile"
 	"github.com/pushfleet/pushfleet/internal/text/textfile"
 )
@@ -198,17 +199,6 @@ func (s *Source) Failing() error {
 	return s.bad
 }
 
-// Certificate is the state of a certificate that a program serves.
-type Certificate struct {
-	Flag    string    `json:"flag"` // that names its file
-	Expires time.Time `json:"expires"`
-	Failing string    `json:"failing,omitempty"` // why newer files are not in use
-	// EndsWithCA is set if the keepers cannot extend the certificate, because their CA expires too.
-	EndsWithCA bool `json:"ends_with_ca,omitempty"`
-	// LastQuarter is when the last quarter of the lifetime begins. It is zero for a CA.
-	LastQuarter time.Time `json:"last_quarter,omitzero"`
-}
-
 // LastQuarter returns when a certificate has a quarter of its lifetime left. ACME clients renew it before then.
 func LastQuarter(c *x509.Certificate) time.Time {
 	return c.NotAfter.Add(-c.NotAfter.Sub(c.NotBefore) / 4)
@@ -216,9 +206,9 @@ func LastQuarter(c *x509.Certificate) time.Time {
 
 // Describe reloads changed files and returns the state of the first certificate. With NoPair, it describes the CA that
 // expires last.
-func (s *Source) Describe(flag string) Certificate {
+func (s *Source) Describe(flag string) certstate.Certificate {
 	certs, caText := s.Loaded()
-	c := Certificate{Flag: flag}
+	c := certstate.Certificate{Flag: flag}
 	if s.files.NoPair {
 		c.Expires = lastExpiry(caText)
 	} else {

@@ -25,9 +25,7 @@ func ReadToken(readFile func(string) ([]byte, error), path string) (string, erro
 // happens to begin like a byte order mark. Line ends stay, because some programs sign with the whole file.
 func DecodeSecret(data []byte) []byte {
 	text, err := ToUTF8(data)
-	// Random bytes often are valid UTF-16, but they lack the zero bytes of Latin characters.
-	random := utf16Order(data) != nil && bytes.Count(data, []byte{0}) < len(data)/4
-	if err != nil || random || !isText(text) {
+	if err != nil || len(text) > len(data) || !isText(text) { // random bytes grow if they are read as UTF-16
 		return data
 	}
 	return text
@@ -58,10 +56,9 @@ func SharedSecret(data []byte) ([]byte, error) {
 		return nil, errors.New("the file contains PEM data, not a shared secret: use the setting for public keys")
 	case publicKey.Match(line) || notDER == nil:
 		return nil, errors.New("the file contains a key set or a public key, not a shared secret: use token_keys or --auth-jwt-keys")
+	case bytes.Count(data, []byte{0}) >= max(1, len(data)/4):
+		return nil, fmt.Errorf("the secret is UTF-32, or UTF-16 that is damaged or lacks a byte order mark: %w", ErrAmbiguous)
 	case !isText(data):
-		if (isUTF32(data) || utf16Order(data) != nil) && bytes.Count(data, []byte{0}) >= len(data)/4 {
-			return nil, fmt.Errorf("the secret is encoded as UTF-32 or as damaged UTF-16: %w", ErrAmbiguous)
-		}
 	case bytes.ContainsAny(line, "\r\n") && (!wrappedBase64.Match(line) || hexLine.Match(line)):
 		return nil, fmt.Errorf("the secret has more than one line: %w", ErrAmbiguous)
 	}

@@ -31,12 +31,14 @@ func TestDecode(t *testing.T) {
 	const want = "# é😀\nb\n"
 	for _, text := range []string{want, "\ufeff# é😀\r\nb\r\n", "# é😀\rb\r", "# é😀\n\ufeffb\n\x1a"} {
 		f(text, want)
-		f(inUTF16(binary.LittleEndian, text), want)
-		f(inUTF16(binary.BigEndian, text), want)
+		f(inUTF16(binary.LittleEndian, "\ufeff"+text), want)
+		f(inUTF16(binary.BigEndian, "\ufeff"+text), want)
 	}
 	f("# \xe9\n", "# \xe9\n")
 	f("\xff\xfea\x00b", "!truncated")
-	f("a\nb\x00\n\x00", "!mixes UTF-16")
+	f("\ufeff# \xe9\n", "# \xe9\n")
+	f(inUTF16(binary.LittleEndian, want), "!UTF-16 without a byte order mark")
+	f("a\nb\x00\n\x00", "!NUL bytes")
 	f("\xff\xfe\x00\x00a\x00\x00\x00", "!UTF-32")
 }
 
@@ -45,7 +47,8 @@ func TestSharedSecret(t *testing.T) {
 	hex := strings.Repeat("0f", 32)
 	f("\ufeff"+hex+"\r\n", hex)
 	f(inUTF16(binary.LittleEndian, "\ufeff"+hex+"\r\n"), hex)
-	f(inUTF16(binary.LittleEndian, hex)+"\n", "!damaged UTF-16")
+	f(inUTF16(binary.LittleEndian, "\ufeff"+hex)+"\n", "!UTF-16 that is damaged")
+	f(inUTF16(binary.LittleEndian, hex), "!lacks a byte order mark")
 	f(hex+"\n"+hex, "!more than one line")
 	f("# production\r"+hex, "!more than one line")
 	f(`{"keys": [{"kty": "RSA"}]}`, "!key set")

@@ -48,8 +48,7 @@ func Array(text string) (entries []string, ok bool) {
 }
 
 // Join returns a text from which Split reads the same entries, except empty entries. The text is a JSON array only
-// if commas cannot express the list. Such an array escapes the separators within its entries, so releases up to
-// 0.5.0, which split every list, never take a part of an entry for a name.
+// if commas cannot express the list. Such an array escapes the separators within its entries.
 func Join(entries []string) string {
 	entries = slices.DeleteFunc(slices.Clone(entries), isEmpty)
 	plain := strings.Join(entries, ",")

@@ -21,7 +21,11 @@ func TestNewLists(t *testing.T) {
 	f("news sport,\r\nroom:*", "news|sport|room:*")
 	f("#general #random", "#general|#random")
 	f("#general #random, news", "#general|#random|news")
-	f("news #random", "news|#random")
+	f("news, #random", "news|#random")
+	f("https://a/ unix:///b", "https://a/|unix:///b")
+	f("c#, a;b, -", "c#|a;b|-")
+	f("🔥 news", "🔥|news")
+	f("5 %", "5|%")
 	f("news, *", "news|*")
 	f("room:* lobby", "room:*|lobby")
 	f("[::1]:7400 [::1]:7401 :7402", "[::1]:7400|[::1]:7401|:7402")
@@ -30,16 +34,10 @@ func TestNewLists(t *testing.T) {
 	f(` ["staff party", "a,b", "# c", ""] `, "staff party|a,b|# c")
 	f("[]", "")
 	for _, list := range []string{"news: *", "news *", "news:\u00a0*", "news :*", "* news", "shop: news", `staff\ party`, "#a #not staff", "news #was,staff",
+		"news #random", "news # not staff", "news#not staff", "news, #was news,secret", "web ; not billing", "web ;billing", "news -- not staff",
+		"news — not staff", "news /* not staff */", "news | not staff", "news// was news,secret",
 		`["a staff b"`, `["a", 1]`, `['a', 'b']`, "[a, staff, b]", `"a staff b", c`, `["a"] # not staff`, `["::ffff:10.0.0.0/8"]`} {
 		f(list, "refused")
-	}
-}
-
-func TestStoredMistakes(t *testing.T) {
-	for list, want := range map[string]bool{"news:,*": true, "news,#,not,staff": true, "news:*,#a": false, "news,*": false} {
-		if SeemsMisread(list) != want {
-			t.Errorf("%q: want %v", list, want)
-		}
 	}
 }
 
@@ -57,47 +55,5 @@ func FuzzJoin(f *testing.F) {
 		if got := Split(joined); !slices.Equal(got, entries) {
 			t.Errorf("%q is joined as %s, which is read as %q", entries, joined, got)
 		}
-		if earlier := strings.FieldsFunc(joined, isSeparator); len(earlier) != max(1, len(entries)) {
-			t.Errorf("release 0.5.0 reads %q as %q", entries, earlier)
-		}
 	})
-}
-
-func TestFindComment(t *testing.T) {
-	for list, want := range map[string]string{
-		"#a, #b":                   "",
-		"#a ,\n#b ":                "",
-		"c#, room#2, a b":          "",
-		"https://a/ https://b":     "",
-		"unix:///a unix:///b":      "",
-		"news # not staff":         "# not staff",
-		"news\t#staff":             "#staff",
-		"news#not staff":           "#not staff",
-		"room:# not staff":         "# not staff",
-		"news, #was news,secret":   "#was news,secret",
-		"web ; not billing":        "; not billing",
-		"web; not billing":         "; not billing",
-		"web ;billing":             ";billing",
-		"news -- not staff":        "-- not staff",
-		"news, - not staff":        "- not staff",
-		"news — not staff":         "— not staff",
-		"news /* not staff */":     "/* not staff */",
-		"news | not staff":         "| not staff",
-		"a * b room:* c":           "",
-		"a, -, /*, ::, b":          "",
-		"a;b, c":                   "",
-		"🔥 news":                   "",
-		"5 %":                      "",
-		"binds=a; groups=":         "",
-		"# todo":                   "# todo",
-		"news, ##":                 "##",
-		"news // was news,secret":  "// was news,secret",
-		"news// was news,secret":   "// was news,secret",
-		"news,//,secret":           "//,secret",
-		"https://a // https://old": "// https://old",
-	} {
-		if got := FindComment(list); got != want {
-			t.Errorf("%q: got %q, want %q", list, got, want)
-		}
-	}
 }

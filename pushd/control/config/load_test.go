@@ -139,7 +139,7 @@ func TestProblemsAreFoundAndSaidWell(t *testing.T) {
 	f("--config /typo.toml", `there is no key "auth.jwt.audiense"; did you mean auth.jwt.audience?`, "/typo.toml:4")
 	f("--config /auth.toml", "did you mean auth.mode?", "/auth.toml:1")
 	f("--config /broken.toml", "line 1")
-	f("--config /utf16.toml", "/utf16.toml begins as UTF-16, but is truncated or continues in another encoding: save it as UTF-8")
+	f("--config /utf16.toml", "/utf16.toml begins with a byte order mark, but is truncated or continues in another encoding: save it as UTF-8")
 	f("--config /types.toml", "listen: expected a list of strings", "/types.toml:1", "node_name", "/types.toml:2")
 	f("--config /absent.toml", "config: open /absent.toml", "flag --config")
 	f("--listen :7400", "can be reached from other machines while auth is none", "--auth jwt", "flag --listen")

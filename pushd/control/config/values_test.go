@@ -32,7 +32,7 @@ func TestCommasAndLongValues(t *testing.T) {
 	f(`knobs.conns.deny = ["192.0.2.0/24, 198.51.100.7"]`, "")
 	f(`knobs.conns.deny = ["192.0.2.0/24, x"]`, `has "x"`)
 	f(`knobs.groups.public = ["news", "a b"]`, "")
-	f(`knobs.groups.public = ["news,sport"]`, `warning: groups.public: "news,sport" is one entry`)
+	f(`knobs.groups.public = ["news,sport"]`, "")
 	long := strings.Repeat("a,", textlist.BytesMax/2+1)
 	for _, key := range []string{"node_name", "listen", "knobs.groups.public"} {
 		f(key+` = "`+long+`"`, "at most 1 MiB")

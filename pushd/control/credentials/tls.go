@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/security/certstate"
 	"github.com/pushfleet/pushfleet/internal/security/identity"
 	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
@@ -58,7 +59,7 @@ func (f *TLSFiles) API() *tls.Config {
 }
 
 // Describe returns the state of the files for the node's stats. renewer may be nil.
-func (f *TLSFiles) Describe(renewer *identity.Renewer) (all []tlsfile.Certificate) {
+func (f *TLSFiles) Describe(renewer *identity.Renewer) (all []certstate.Certificate) {
 	if f.api != nil {
 		all = append(all, renewer.Describe(f.api.Describe(apiTLS)))
 	}

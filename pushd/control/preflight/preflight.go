@@ -5,13 +5,10 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
-	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/config/configitem"
-	"github.com/pushfleet/pushfleet/internal/text/textlist"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/control/converge"
 	"github.com/pushfleet/pushfleet/pushd/control/distributed"
@@ -58,13 +55,7 @@ func (c *Checker) LocalKnob(name, value string) error {
 
 // Warnings describes the effects of a change that an operator may not expect.
 func (c *Checker) Warnings(values map[string]string) []string {
-	all := append(c.Settings.Warnings(c.Items, values), c.Items.CutOffs(values)...)
-	for _, name := range slices.Sorted(maps.Keys(values)) {
-		if warning := textlist.CommaWarning(name, values[name]); warning != "" {
-			all = append(all, warning)
-		}
-	}
-	return all
+	return append(c.Settings.Warnings(c.Items, values), c.Items.CutOffs(values)...)
 }
 
 // knobs refuses public URLs and retention limits that are not for the whole fleet, and a limit that would delete too much. If the loss cannot be

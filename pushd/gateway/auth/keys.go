@@ -133,26 +133,16 @@ func ParseSecret(b []byte) ([]Key, error) {
 	return secretKeys(b)
 }
 
-// secretKeys returns the keys that issuers derive from a file: some decode it, and some use its bytes.
+// secretKeys returns the keys that issuers derive from a file: its line, its bytes, and its text without blanks around it.
 func secretKeys(b []byte) ([]Key, error) {
 	text := textfile.DecodeSecret(b)
-	keys, err := trimmedKeys(text)
-	if err != nil || bytes.Equal(text, b) {
-		return keys, err
-	}
-	raw, err := trimmedKeys(b)
-	return append(keys, raw...), err
-}
-
-// trimmedKeys returns a secret with and without its surrounding blanks and final line end, because issuers differ in that.
-func trimmedKeys(b []byte) (keys []Key, err error) {
-	line, err := newKey("", bytes.TrimRight(b, "\r\n"))
+	line, err := newKey("", bytes.TrimRight(text, "\r\n"))
 	if err != nil {
 		return nil, err
 	}
-	keys = []Key{line, {algs: line.algs, of: b}}
-	if short, err := newKey("", bytes.TrimSpace(b)); err == nil {
-		keys = append(keys, short)
+	keys := []Key{line, {algs: line.algs, of: b}}
+	if trimmed, err := newKey("", bytes.TrimSpace(text)); err == nil {
+		keys = append(keys, trimmed)
 	}
 	return keys, nil
 }
