@@ -13,8 +13,6 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
-
-	"github.com/pushfleet/pushfleet/internal/config/knob"
 )
 
 // TestReference compares the pages in docs/reference with what the built programs

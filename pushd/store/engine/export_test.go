@@ -47,3 +47,6 @@ func (e *Engine) Members() int {
 func (e *Engine) Damage() error { return e.Integrity.Damage() }
 
 func (e *Engine) StuckInReplacement() bool { return e.Replica.StuckInReplacement() }
+
+// Migrate runs the migrations of a closed store.
+func Migrate(s *Store) error { return s.migrate() }

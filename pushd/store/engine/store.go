@@ -105,7 +105,7 @@ func (in *Integrity) checkClosed(ctx context.Context) (dir string, err error) {
 	if err := errors.Join(s.Format.FinishWipe(filepath.Join(s.Dir, dirAlone)), s.Format.FinishWipe(filepath.Join(s.Dir, dirTogether)), s.shrink()); err != nil {
 		return "", err
 	}
-	if err := s.undoPortable(); err != nil {
+	if err := s.migrate(); err != nil {
 		in.log.Warn("cannot rewrite the store's configuration, so this start may be slow: check the disk", "err", err)
 	}
 	if dir, err = s.dirOf(); err != nil {

@@ -72,9 +72,12 @@ func (f Format) RestoreConfig(root, stream string, text []byte) error {
 	return writeConfig(dir, text)
 }
 
+// writeConfig writes the checksum first. After a crash, the caller then finds the old configuration, and repeats its change.
 func writeConfig(dir string, text []byte) error {
-	return errors.Join(durable.WriteFile(filepath.Join(dir, configFile), text, 0o600),
-		durable.WriteFile(filepath.Join(dir, configSumFile), configSum(dir, text), 0o600))
+	if err := durable.WriteFile(filepath.Join(dir, configSumFile), configSum(dir, text), 0o600); err != nil {
+		return err
+	}
+	return durable.WriteFile(filepath.Join(dir, configFile), text, 0o600)
 }
 
 func configSum(dir string, text []byte) []byte {

@@ -3,15 +3,29 @@ package engine
 import (
 	"encoding/json"
 	"errors"
+	"os"
 	"path/filepath"
 
 	"github.com/nats-io/nats-server/v2/server"
 	"github.com/nats-io/nats.go/jetstream"
 )
 
+// migrate brings the closed directory of any release into the current format, so that the rest of the engine knows
+// only that. The steps are in the order of their releases. Each runs at every opening, and continues after a crash.
+func (s *Store) migrate() error {
+	for _, step := range []func() error{s.removeCreated, s.undoPortable} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeCreated deletes the file by which releases 0.3.0 and 0.4.0 found the oldest store.
+func (s *Store) removeCreated() error { return os.RemoveAll(filepath.Join(s.Dir, "created")) }
+
 // undoPortable migrates a store without replicas that release 0.8.0 has stopped. That release gave the streams the
-// configuration of Store.Portable, and kept the configuration in use in the checkpoint. It must run before a server opens
-// the store.
+// configuration of Store.Portable, and kept the configuration in use in the checkpoint.
 func (s *Store) undoPortable() (err error) {
 	if s.Portable == nil {
 		return nil
