@@ -74,7 +74,7 @@ clients:
   tlsSecret: "" # a kubernetes.io/tls Secret; opens port 7443
   service:
     type: ClusterIP
-    externalTrafficPolicy: "" # Local preserves the clients' addresses; not for ClusterIP
+    externalTrafficPolicy: "" # a LoadBalancer gets Local, which preserves the clients' addresses; not for ClusterIP
     annotations: {}
 
 secrets:
