@@ -73,6 +73,17 @@ func (e *experiment) unexercised(settings []Setting) string {
 	return unexercised(settings, e.sample()*float64(max(e.o.Amplify, 1)))
 }
 
+// unresumed says why a run has not exercised the knobs of replay, or returns "". They act only on a client that returns.
+func unresumed(settings []Setting, resumed uint64) string {
+	const resumedMin = 20
+	for _, s := range settings {
+		if strings.HasPrefix(s.Name, "replay.") && resumed < resumedMin {
+			return fmt.Sprintf("%s is untested, because %d mirrored clients returned with a position, and the comparison needs %d: run for longer, or use a larger --sample", s.Name, resumed, resumedMin)
+		}
+	}
+	return ""
+}
+
 // sample is the percentage of users that production mirrors.
 func (e *experiment) sample() float64 {
 	if e.tap != nil && e.tap.Sample > 0 {

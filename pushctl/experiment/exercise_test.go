@@ -74,3 +74,13 @@ func TestUnexercisedKnobDoesNotPass(t *testing.T) {
 		}
 	})
 }
+
+func TestReplayKnobsNeedClientsThatReturn(t *testing.T) {
+	replay := []Setting{{Name: "replay.bytes_max", Value: "0B"}}
+	if why := unresumed(replay, 3); !strings.Contains(why, "replay.bytes_max is untested") {
+		t.Errorf("got %q", why)
+	}
+	if why := unresumed(replay, 100) + unresumed([]Setting{{Name: "gc.percent"}}, 0); why != "" {
+		t.Errorf("got %q", why)
+	}
+}

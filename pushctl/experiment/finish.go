@@ -151,7 +151,7 @@ func (e *experiment) judge(until time.Duration) []verdict.Verdict {
 				Shadow: e.points(tried, m.Name, begin), Control: e.points(cmp.Or(e.control, tried), m.Name, begin)}
 		}
 		in := verdict.Input{Method: e.method(), Pairs: e.o.Plan.pairs(trial, until), Exclude: exclude,
-			Queued: series(verdict.Metric{Name: queuedSeries}), QueueKnob: ChangesQueues(set), Unexercised: e.unexercised(set)}
+			Queued: series(verdict.Metric{Name: queuedSeries}), QueueKnob: ChangesQueues(set), Unexercised: cmp.Or(e.unexercised(set), unresumed(set, e.o.To.Counts().Resumed))}
 		e.compareDrivers(&in, tried)
 		for _, m := range verdict.Metrics() {
 			in.Series = append(in.Series, series(m))

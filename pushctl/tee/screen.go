@@ -110,7 +110,8 @@ func (s *teeScreen) close() {
 func joinedLine(p *experiment.Progress) string {
 	mirrored := units.Plural(p.Open, "connection")
 	if p.Total > 0 {
-		mirrored = fmt.Sprintf("%s of %s connections (%.1f %%)", units.Count(p.Open), units.Count(p.Total), 100*float64(p.Open)/float64(p.Total))
+		total := max(p.Open, p.Total) // production was counted a moment earlier
+		mirrored = fmt.Sprintf("%s of %s connections (%.1f %%)", units.Count(p.Open), units.Count(total), 100*float64(p.Open)/float64(total))
 	}
 	return fmt.Sprintf("mirroring %s, joined in %s, %s incomplete", mirrored, units.Seconds(p.Since.Seconds()), units.Count(p.Torn))
 }

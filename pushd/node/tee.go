@@ -57,6 +57,11 @@ func (n *Node) work(s *figures.Sample) teewire.Work {
 	w := teewire.Work{Seconds: s.ProcessSeconds, CPUSeconds: overload.ProcessTime().Seconds() - s.Tees.CPUSeconds,
 		Connections: s.Connections.Total, Accepted: s.Totals.Accepted, Requests: n.publish.Requests(), Delivered: s.Totals.Delivered,
 		LinkMessages: s.LinkTotals.Sent + s.LinkTotals.Received}
+	for _, o := range s.Outcomes {
+		if o.Request == pushdapi.RequestConnect {
+			w.Logins += o.Total
+		}
+	}
 	w.Machine, w.ReferenceSeconds = n.machine.Describe()
 	cmp.Or(n.tokens, n.shared.Logins.MirroredTokens).AddWork(&w)
 	if s.TLS != nil {

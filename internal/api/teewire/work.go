@@ -13,6 +13,7 @@ type Work struct {
 
 	Connections   int64  `json:"connections"`
 	Accepted      uint64 `json:"accepted"`
+	Logins        uint64 `json:"logins"` // each poll is one, whether or not its socket is new
 	Handshakes    uint64 `json:"tls_handshakes"`
 	Resumed       uint64 `json:"tls_resumed"`
 	Tokens        uint64 `json:"tokens"`     // that were valid

@@ -37,6 +37,7 @@ type books struct {
 
 	open, ahead, held, sockets int64
 	joined, torn, failed, lost uint64
+	resumed                    uint64
 	published                  uint64
 	ended                      [push.CloseReasonCount]uint64
 	late, login                hist.Log
@@ -67,7 +68,7 @@ func (d *Driver) Counts() Counts {
 		Read: map[string]uint64{}, Replayed: map[string]uint64{}, Pending: map[string]uint64{},
 		Dropped: map[string]map[string]uint64{}, EndedThere: map[string]uint64{},
 		Open: b.open, Ahead: b.ahead, Held: b.held, Sockets: b.sockets,
-		Joined: b.joined, Torn: b.torn, Failed: b.failed, Lost: b.lost, Published: b.published,
+		Joined: b.joined, Resumed: b.resumed, Torn: b.torn, Failed: b.failed, Lost: b.lost, Published: b.published,
 		LateP50: seconds(b.late.Quantile(0.5)), LateP99: seconds(b.late.Quantile(0.99)),
 		Excluded: append([]Span(nil), b.spans.list...), Tap: b.tap, Production: d.logins.latest, End: b.end,
 	}

@@ -169,6 +169,9 @@ func (d *Driver) dial(c *mirrored, o *teewire.Open, number int, after time.Durat
 		return errors.New("no free connection slot is left")
 	}
 	r.Last = last
+	if last {
+		d.books.resumed++
+	}
 	if o.Resume && d.opts.ResumeGroups {
 		r.Query += d.receipts.subscribe(n, r.Groups, last)
 		r.Groups = nil

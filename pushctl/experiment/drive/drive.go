@@ -72,6 +72,7 @@ type Counts struct {
 	Open      int64  `json:"open"`   // mirrored connections that the shadow holds, without amplified ones
 	Ahead     int64  `json:"-"`      // polls that the shadow has answered, and that are still open in production
 	Joined    uint64 `json:"joined"` // of those that were open before the tee
+	Resumed   uint64 `json:"-"`      // logins with the position of an earlier connection
 	Torn      uint64 `json:"torn"`   // connections that left with a hole, here or at the tap
 	Failed    uint64 `json:"failed"` // sockets that the shadow did not take, amplified ones included
 	Lost      uint64 `json:"lost"`   // sockets that the shadow has ended by itself

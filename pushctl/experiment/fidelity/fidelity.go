@@ -15,10 +15,12 @@ import (
 // Span is a node's work at two times.
 type Span struct{ From, To teewire.Work }
 
-// Add extends the span to a later reading.
+// Add extends the span to a later reading. It keeps the peak of the connections, because a shadow's last reading may
+// follow the end of its clients.
 func (s *Span) Add(w teewire.Work) {
 	if w.Known() {
 		s.From = cmp.Or(s.From, w)
+		w.Connections = max(w.Connections, s.To.Connections)
 		s.To = w
 	}
 }
@@ -120,7 +122,7 @@ func (c *Check) compareWork(in Input) {
 		{"messages", delivered},
 		{"publish requests", requests},
 		{"stored messages", func(w *teewire.Work) uint64 { return w.Stored }},
-		{"new connections", func(w *teewire.Work) uint64 { return w.Accepted }},
+		{"logins", func(w *teewire.Work) uint64 { return w.Logins }},
 		{"TLS handshakes", func(w *teewire.Work) uint64 { return w.Handshakes }},
 		{"tokens", func(w *teewire.Work) uint64 { return w.Tokens }},
 	} {

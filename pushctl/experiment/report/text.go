@@ -59,7 +59,7 @@ func (r *Report) mirrored() []string {
 		}
 		s := "mirrored " + units.Count(n)
 		if r.From.Connections > 0 {
-			s += " of " + units.Plural(r.From.Connections, "connection")
+			s += " of " + units.Plural(max(n, r.From.Connections), "connection") // production was counted at the start
 		} else {
 			s += " connections"
 		}
