@@ -32,8 +32,8 @@ func withUsers(ids []string, seen map[string]Seen) (positions []int) {
 	return positions
 }
 
-// Plan returns the steps for a new rollout. If its first nodes have no users, it adds a step that reaches as many nodes
-// with users as the first step was meant to. No step grows, so a forecast that turns out wrong only costs time.
+// Plan returns the steps for a new rollout. It leaves out the first steps if their nodes have no users, and then
+// starts with a step that reaches as many nodes with users as the first step was meant to.
 func (d *Sessions) Plan(b *keeperapi.RolloutStart) []string {
 	return plan(b, d.Seen(), d.cfg.State, d.cfg.Now())
 }
@@ -61,9 +61,9 @@ func plan(b *keeperapi.RolloutStart, seen map[string]Seen, s *state.State, now k
 			return b.Steps
 		case size <= busy[0]:
 		case canaries < len(busy) && size > busy[canaries]:
-			return slices.Insert(slices.Clone(b.Steps), i, strconv.Itoa(busy[canaries-1]+1))
+			return slices.Concat([]string{strconv.Itoa(busy[canaries-1] + 1)}, b.Steps[i:])
 		default:
-			return b.Steps
+			return b.Steps[i:]
 		}
 	}
 	return b.Steps
@@ -71,12 +71,10 @@ func plan(b *keeperapi.RolloutStart, seen map[string]Seen, s *state.State, now k
 
 // IsPlanOf reports whether Plan can have made these steps from the requested ones.
 func IsPlanOf(steps, requested []string) bool {
-	for i := range steps {
-		if slices.Equal(slices.Concat(steps[:i], steps[i+1:]), requested) {
-			return true
-		}
+	endsWith := func(rest []string) bool {
+		return len(rest) > 0 && slices.Equal(rest, requested[max(0, len(requested)-len(rest)):])
 	}
-	return slices.Equal(steps, requested)
+	return len(steps) > 0 && (endsWith(steps) || endsWith(steps[1:]))
 }
 
 // followUsers adds to a look whether users have yet to try the values. It must follow judge. A new leader assumes that

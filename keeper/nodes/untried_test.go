@@ -107,9 +107,9 @@ func (s *stage) expect(want string) {
 func TestRolloutPrefersNodesWithUsers(t *testing.T) {
 	newStage(t, "1,all", 25, 25, 25).expect("all at 40, done at 80")
 	newStage(t, "1,10%,all", 25, 25, 25).expect("10% at 40, all at 41, done at 81")
-	newStage(t, "1,all", 0, 0, 25, 25, 25).expect("3 at 40, all at 81, done at 121")
-	newStage(t, "1,50%,all", 0, 25, 25, 25).expect("50% at 40, all at 81, done at 121")
-	newStage(t, "1,all", 0, 0, 25).expect("all at 40, done at 81")
+	newStage(t, "1,all", 0, 0, 25, 25, 25).expect("all at 40, done at 80")
+	newStage(t, "1,50%,all", 0, 25, 25, 25).expect("all at 40, done at 80")
+	newStage(t, "1,all", 0, 0, 25).expect("done at 40")
 	newStage(t, "1,all", -1, 25, 25).expect("all at 40, done at 80")
 }
 
@@ -163,4 +163,11 @@ func TestIncidentIsTheReferenceOnlyWhileItLasts(t *testing.T) {
 	f(60, true, false, true)
 	f(1, false, false, false)
 	f(30, true, true, false)
+}
+
+func TestRolloutDoesNotStartWithAnEmptyNode(t *testing.T) {
+	s := newStage(t, "1,all", 0, 0, 25, 25, 25)
+	if r, _ := s.d.cfg.State.Rollout(s.id); len(r.Nodes) != 3 {
+		t.Errorf("the first step reaches %v, want the two empty nodes and one with users", r.Nodes)
+	}
 }
