@@ -20,11 +20,18 @@ import (
 // change is one request to change something, on its way.
 type change struct {
 	state.Command
-	ask  keeperapi.Ask
-	want []keeperapi.Assign // of transactions and rollouts
-	all  bool               // break-glass: no node is asked about the values
+	ask      keeperapi.Ask
+	want     []keeperapi.Assign // of transactions and rollouts
+	all      bool               // break-glass: no node is asked about the values
+	intended bool               // the change may lock users out
 	// refresh updates a Body that depends on the current values; it may be nil.
 	refresh func() error
+}
+
+// question returns a question without values. A change that only takes values back, such as a rollback, may lock users out.
+func (c *change) question(guarded string) *nodes.Question {
+	sets := slices.ContainsFunc(c.want, func(a keeperapi.Assign) bool { return !a.Unset })
+	return &nodes.Question{Values: map[string]string{}, Guard: guarded, Limited: c.limited(guarded), MayLockOut: c.intended || !sets}
 }
 
 // limited names the knobs that the change sets for some nodes only, or that may be taken back automatically.
@@ -70,6 +77,7 @@ func (s *Server) txn(ctx context.Context, r *http.Request, who identity, b *keep
 	}
 	c := newChange(r, who, state.OpTxn, b.Ask, b.Txn)
 	c.want, c.all = b.Changes, b.NowAll
+	c.intended = b.Intended
 	if none := s.orphansOf(b.Changes); len(none) > 0 && !s.cfg.State.Answered(c.ID) {
 		return s.unsetOrphans(ctx, c, b.Txn, none)
 	}
@@ -129,6 +137,7 @@ func (s *Server) startRollout(ctx context.Context, r *http.Request, who identity
 		body.Steps = steps
 		c := newChange(r, who, state.OpRolloutStart, b.Ask, body)
 		c.want = b.Changes
+		c.intended = b.Intended
 		return s.commit(ctx, c, b.Guard)
 	}
 	answer, err := start(s.cfg.Sessions.Plan(&b.RolloutStart))
@@ -333,7 +342,7 @@ func (s *Server) questions(c *change, text []byte, guarded string, out *keeperap
 	byNode := map[string]*nodes.Question{}
 	for _, d := range f.Diff {
 		if byNode[d.Node] == nil {
-			byNode[d.Node] = &nodes.Question{Values: map[string]string{}, Guard: guarded, Limited: c.limited(guarded)}
+			byNode[d.Node] = c.question(guarded)
 		}
 		byNode[d.Node].Values[d.Knob] = d.New
 	}
@@ -364,7 +373,7 @@ func (s *Server) questionsOf(c *change, guarded string) func(string, map[string]
 			return nil
 		}
 		if shared[string(key)] == nil {
-			q := &nodes.Question{Values: map[string]string{}, Guard: guarded, Limited: c.limited(guarded)}
+			q := c.question(guarded)
 			for i, a := range c.want {
 				if key[i] == 1 {
 					q.Values[a.Knob] = a.Value

@@ -12,9 +12,10 @@ import (
 // Question is what one node is asked before a commit: the values by knob, an
 // empty text for its default.
 type Question struct {
-	Values  map[string]string
-	Guard   string
-	Limited []string // see keeperapi.Check
+	Values     map[string]string
+	Guard      string
+	Limited    []string // see keeperapi.Check
+	MayLockOut bool     // see keeperapi.Checked.Lockouts
 }
 
 // AlikeMax is how many of nodes that are alike are asked about values: those of
@@ -106,6 +107,12 @@ func gather(ctx context.Context, asked map[*session]*Question, answers <-chan re
 	for len(asked) > 0 && ctx.Err() == nil {
 		select {
 		case a := <-answers:
+			if q := asked[a.s]; q != nil && !q.MayLockOut {
+				for _, r := range a.Lockouts {
+					r.Reason += "; if that is intended, add --intended"
+					a.Refused = append(a.Refused, r)
+				}
+			}
 			delete(asked, a.s)
 			if len(a.Refused) == 0 {
 				p.Accepted++

@@ -156,7 +156,7 @@ func configSet(f *app.Fleet, c *cli.Context) error {
 	if plan != "" {
 		return startRollout(f, c.Context, rolloutOf(c, plan, changes, revision), ask, c.Bool("no-wait"))
 	}
-	a, err := commitTxn(c.Context, f, keeperapi.Txn{Changes: changes, IfRev: revision, NowAll: c.Bool("now")}, ask)
+	a, err := commitTxn(c, f, keeperapi.Txn{Changes: changes, IfRev: revision, NowAll: c.Bool("now")}, ask)
 	return answer(f, a, err, "")
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/config/configitem"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
+	"github.com/urfave/cli/v2"
 )
 
 // sendChange sends one change to the keepers.
@@ -50,9 +51,9 @@ func knobsOf(changes []keeperapi.Assign) (knobs []string) {
 	return knobs
 }
 
-func commitTxn(ctx context.Context, f *app.Fleet, t keeperapi.Txn, ask keeperapi.Ask) (*keeperapi.Answer, error) {
-	return changeKnobs(ctx, f, knobsOf(t.Changes), ask, func(ask keeperapi.Ask) (*keeperapi.Answer, error) {
-		return f.Txn(ctx, keeperapi.TxnRequest{Txn: t, Ask: ask})
+func commitTxn(c *cli.Context, f *app.Fleet, t keeperapi.Txn, ask keeperapi.Ask) (*keeperapi.Answer, error) {
+	return changeKnobs(c.Context, f, knobsOf(t.Changes), ask, func(ask keeperapi.Ask) (*keeperapi.Answer, error) {
+		return f.Txn(c.Context, keeperapi.TxnRequest{Txn: t, Ask: ask, Intended: c.Bool("intended")})
 	})
 }
 

@@ -24,7 +24,7 @@ func knobSetCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "set", Usage: "change runtime settings (knobs)",
 		UsageText: "pushctl knob set NAME VALUE [NAME VALUE]… [--on SCOPE] [--for TIME]\n[--plan STEPS --soak TIME] [--guard EXPR] [--why TEXT] …",
-		Description: `Write VALUE in the form that the setting expects, such as "256", "64KiB", "30s", "5%" or "drop-oldest". If you name several settings, they are changed in one transaction. The nodes check the change first; if any node rejects it, nothing changes. Exit status 3 means that the change is committed, but some nodes have not applied it.
+		Description: `Write VALUE in the form that the setting expects, such as "256", "64KiB", "30s", "5%" or "drop-oldest". If you name several settings, they are changed in one transaction. The nodes check the change first; if any node rejects it, nothing changes. A limit that the open connections exceed needs --intended. Exit status 3 means that the change is committed, but some nodes have not applied it.
 
   pushctl knob set queue.messages_max 256 --why 'memory at peak, INC-311'
   pushctl knob set queue.bytes_max 64KiB --on node=gw-3 --for 10m
@@ -127,8 +127,6 @@ func checkSet(c *cli.Context, steps string) error {
 		return app.Usagef("%s: --plan cannot be combined with --now --all: remove one of them", command)
 	case c.IsSet("soak") && !plan:
 		return app.Usagef("%s: --soak is the time between the steps of a plan: add --plan 1,5%%,25%%,all", command)
-	case c.Bool("intended") && !plan:
-		return app.Usagef("%s: --intended stops a rollout from watching the users: add --plan 1,all, or remove the flag", command)
 	case plan && checkPlan(planSteps(steps)) != nil:
 		return checkPlan(planSteps(steps))
 	case c.Duration("soak") < 0:
@@ -161,7 +159,7 @@ func fleetKnobSet(f *app.Fleet, c *cli.Context) error {
 		return startRollout(f, c.Context, start, ask, c.Bool("no-wait"))
 	}
 	t := keeperapi.Txn{Changes: as, ForMS: last.Milliseconds(), Guard: guard, IfRev: ifRev(c), NowAll: c.Bool("now")}
-	a, err := commitTxn(c.Context, f, t, ask)
+	a, err := commitTxn(c, f, t, ask)
 	return answer(f, a, err, table.Terms(last, guard, f.Now()))
 }
 
@@ -290,7 +288,7 @@ func unset(f *app.Fleet, c *cli.Context, names []string) (*keeperapi.Answer, err
 			t.Changes = append(t.Changes, keeperapi.Assign{Knob: name, Scope: s, Unset: true})
 		}
 	}
-	return commitTxn(c.Context, f, t, ask)
+	return commitTxn(c, f, t, ask)
 }
 
 // misnamed is about an unset that found nothing: keepers take any name, since

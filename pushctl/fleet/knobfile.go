@@ -293,6 +293,7 @@ func knobImportCommand(e *app.Env) *cli.Command {
   git show HEAD:knobs.toml | pushctl knob import -`,
 		Flags: append([]cli.Flag{
 			&cli.BoolFlag{Name: "prune", Usage: "unset the values that are not in the file"},
+			intendedFlag(),
 		}, changeFlags()...),
 		Action: e.OnFleet(1, 1, keeperapi.RoleOperate, knobImport),
 	}
@@ -326,7 +327,7 @@ func knobImport(f *app.Fleet, c *cli.Context) error {
 	if t.IfRev == nil {
 		t.IfRev = new(lastChange(ks))
 	}
-	a, err := commitTxn(c.Context, f, t, ask)
+	a, err := commitTxn(c, f, t, ask)
 	return answer(f, a, err, "")
 }
 

@@ -16,8 +16,12 @@ func rolloutFlags() []cli.Flag {
 		&cli.StringFlag{Name: "guard", Usage: "make each node revert the change if the condition `EXPR` becomes false"},
 		&cli.GenericFlag{Name: "plan", Usage: "roll out the change in `STEPS`, each a number or percentage of nodes, such as \"1,5%,25%,all\"", Value: &app.Choice{Of: []string{"1,5%,25%,all", "1,all"}, Free: true}},
 		&cli.DurationFlag{Name: "soak", Usage: "wait `TIME` after each step of the plan (default: 1m)", Value: time.Minute},
-		&cli.BoolFlag{Name: "intended", Usage: "with --plan: continue although the change hurts users"},
+		intendedFlag(),
 	}
+}
+
+func intendedFlag() cli.Flag {
+	return &cli.BoolFlag{Name: "intended", Usage: "make the change although it hurts users or would lock them out"}
 }
 
 // rolloutOf reads rolloutFlags. plan is the value of --plan, or the command's default.

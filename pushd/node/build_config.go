@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
@@ -90,7 +91,7 @@ func (n *Node) applyItems() {
 // buildKeepers puts the knob values that the node last held in force. Its hooks run only once the node has started.
 func (n *Node) buildKeepers() (err error) {
 	f := follow.Config{Registry: n.knobs.registry, Epoch: n.epoch, Peers: n.member.Peers(), Documents: n.items, Successor: n.heir != nil, Log: n.log,
-		OnRevert: n.journal.Reverted, Vet: n.preflight.Change, Warn: n.preflight.Warnings, ExhaustedQuota: n.quota.Exhausted,
+		OnRevert: n.journal.Reverted, Vet: n.preflight.Change, Warn: n.preflight.Warnings, Lockouts: n.lockouts, ExhaustedQuota: n.quota.Exhausted,
 		Health:  func() string { return n.drainer.Phase().String() },
 		AddLoad: func(load map[string]float64) { n.converge.AddProgress(load) },
 		Stats:   func() *pushdapi.Stats { return n.figures.LastStats() },
@@ -155,4 +156,13 @@ func (n *Node) buildSettings() {
 			return err
 		}})
 	n.preflight.Settings = n.converge
+}
+
+// lockouts is preflight.Usage.Lockouts. A node that does not serve has no clients to keep.
+func (n *Node) lockouts(changes []knob.Change) []keeperapi.Refusal {
+	if !n.life.Serving() {
+		return nil
+	}
+	usage := preflight.Usage{Each: n.loops.EachUse, Groups: func() int64 { return n.shared.Router.Counts().Groups }}
+	return usage.Lockouts(changes)
 }

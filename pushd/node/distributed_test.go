@@ -343,3 +343,20 @@ func TestPusherApplicationsFromTheKeepers(t *testing.T) {
 		text = next()
 	}
 }
+
+func TestLimitBelowTheOpenConnectionsMustBeIntended(t *testing.T) {
+	t.Parallel()
+	c := startConfigured(t, func(*testnode.Config) {})
+	for range 3 {
+		c.status("user=ann&group=a&group=b")
+	}
+	for knob, want := range map[string]string{"conns.max": "the node has 3", "user.sessions_max": "one user has 3", "conn.groups_max": "3 connections would lose groups"} {
+		change := keeperapi.Assign{Knob: knob, Scope: keeperapi.Fleet, Value: "1"}
+		if err := c.assign(change); err == nil || !strings.Contains(err.Error(), want) || !strings.Contains(err.Error(), "--intended") {
+			t.Errorf("%s: got %v, want %q", knob, err, want)
+		}
+		if _, err := c.keeper.Txn(t.Context(), keeperapi.TxnRequest{Txn: keeperapi.Txn{Changes: []keeperapi.Assign{change}}, Intended: true}); err != nil {
+			t.Errorf("%s, as intended: %v", knob, err)
+		}
+	}
+}

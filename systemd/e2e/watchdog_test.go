@@ -58,7 +58,7 @@ func TestProcessThatServesIsLeftAlone(t *testing.T) {
 	m.run("U=pushd.service\n" + quick + "systemctl start pushd")
 	// Full, and throttled: alive all the same.
 	m.works("pushctl knob get conns.max")
-	m.run("pushctl knob set conns.max 1 --why test && pushctl knob set accept.rate_max 1 --why test")
+	m.run("pushctl knob set conns.max 1 --intended --why test && pushctl knob set accept.rate_max 1 --why test")
 	m.feedsWatchdog()
 	m.feedsWatchdog()
 }

@@ -8,6 +8,7 @@ import (
 type TxnRequest struct {
 	Txn
 	Ask
+	Intended bool `json:"intended,omitempty"` // the change may set a limit that open connections exceed
 }
 
 // RollbackRequest is the body of POST /v1/rollback.

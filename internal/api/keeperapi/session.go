@@ -101,6 +101,8 @@ type Checked struct {
 	Refused []Refusal `json:"refused,omitempty"` // Node may be left out
 	// Warnings describe the clients that the change would cut off from the node. They do not stop it.
 	Warnings []string `json:"warnings,omitempty"`
+	// Lockouts are the limits that the node's open connections exceed. They stop a change unless it is intended.
+	Lockouts []Refusal `json:"lockouts,omitempty"`
 }
 
 // Broke says that a guard broke, and that the node has gone back by itself.

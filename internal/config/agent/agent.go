@@ -58,6 +58,8 @@ type Config struct {
 	Vet func(values map[string]string, limited []string) error
 	// Warn describes the clients that a change would cut off; it may be nil.
 	Warn func(values map[string]string) []string
+	// Lockouts gives keeperapi.Checked.Lockouts; it may be nil.
+	Lockouts func(changes []knob.Change) []keeperapi.Refusal
 
 	// Tokens hold the tokens of people and programs, for a node that lets them
 	// in itself; nil: keepers send none.

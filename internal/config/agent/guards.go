@@ -137,7 +137,10 @@ func (h handler) Check(c keeperapi.Check) keeperapi.Checked {
 		}
 		set[name] = text
 	}
-	_, err := h.cfg.Registry.Apply(knob.Txn{Set: set, DryRun: true})
+	changes, err := h.cfg.Registry.Apply(knob.Txn{Set: set, DryRun: true})
+	if err == nil && h.cfg.Lockouts != nil {
+		out.Lockouts = h.cfg.Lockouts(changes)
+	}
 	if err == nil && h.cfg.Warn != nil {
 		out.Warnings = h.cfg.Warn(set)
 	}

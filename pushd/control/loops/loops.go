@@ -116,6 +116,21 @@ func (p *Pool) Each(f func(*session.Table)) {
 	}
 }
 
+// EachUse calls visit for each open connection, on the caller's goroutine. It stops when ctx is done.
+func (p *Pool) EachUse(ctx context.Context, visit func(*session.Use)) {
+	for _, l := range p.All {
+		for from, more := uint32(0), true; more; more = from != 0 {
+			var uses []session.Use
+			if l.Do(ctx, func() { uses, from = l.Table.Uses(from) }) != nil {
+				return
+			}
+			for i := range uses {
+				visit(&uses[i])
+			}
+		}
+	}
+}
+
 // Doubt makes the loop of a connection check that it is alive, and does not wait.
 func (p *Pool) Doubt(h push.Handle) {
 	l := p.All[h.Loop()]

@@ -62,7 +62,7 @@ func (c *Checker) Warnings(values map[string]string) []string {
 // counted in time, the change passes, because the store counts again before it applies the limit.
 func (c *Checker) knobs(values map[string]string, limited []string) error {
 	for _, name := range limited {
-		if name == selfprobe.URLsKnob {
+		if name == selfprobe.URLsKnob && !c.Alone() {
 			return fmt.Errorf("%s can only be set permanently and for all nodes at once, because any node may be the one that tests the URLs: run pushctl knob set %[1]s VALUE without flags", name)
 		}
 		if c.StoreKnobs.IsRetention(name) {

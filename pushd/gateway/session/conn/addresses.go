@@ -48,6 +48,15 @@ func (a *addresses) Count(of netip.Addr) int64 {
 	return int64(a.counts[site(of)])
 }
 
+// SiteOf returns the address under which conns.address_max counts a connection. It is not valid for a trusted proxy.
+func (r *Records) SiteOf(c *Conn) netip.Addr {
+	addr := r.PeerOf(c).Addr()
+	if r.networks.Trusted(addr) {
+		return netip.Addr{}
+	}
+	return site(addr)
+}
+
 // bits are slots.
 type bits []uint64
 

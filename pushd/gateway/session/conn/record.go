@@ -50,6 +50,7 @@ type Records struct {
 	pauses   map[uint32]time.Duration // before the current poll, by slot
 	node     *Core
 	counts   *Counts
+	networks *Networks
 	outcomes *outcome.Meter
 	mapping  *slab.Mapping
 	conns    []Conn
@@ -85,7 +86,7 @@ const connSpace = 512
 
 // New reserves address space for the connections of a loop. decrypted and failed are Plain and End of tlsconn.Config.
 func New(node *Shared, loop *reactor.Loop, capacity int, decrypted func(uint32, []byte) bool, failed func(uint32, push.CloseReason, string)) (*Records, error) {
-	r := &Records{node: &node.Core, counts: &node.Counts, outcomes: &node.Meters.Outcomes, Loop: loop, scratch: make([]byte, 0, 4<<10)}
+	r := &Records{node: &node.Core, counts: &node.Counts, networks: &node.Networks, outcomes: &node.Meters.Outcomes, Loop: loop, scratch: make([]byte, 0, 4<<10)}
 	r.unserved, r.census = service.NewUnserved(&node.Router.Wanted), &node.Meters.Census
 	r.replays = &node.Meters.Replays
 	r.Admission = &admission.Loop{WaitMax: node.Knobs.QueueWait.Get, Pacer: admission.Pacer{Loops: max(1, loop.Loops), Cores: runtime.GOMAXPROCS(0), Quota: node.Quota}}

@@ -256,6 +256,16 @@ func (m *Set) GroupNames(c *conn.Conn) (names []string) {
 	return names
 }
 
+// LimitedGroups returns the number of a connection's groups that count towards conn.groups_max.
+func (m *Set) LimitedGroups(slot uint32, c *conn.Conn) (n int) {
+	for idx := range m.groups.Origins(c.Groups) {
+		if !m.positions.Follows(slot, m.node.Router.GroupName(idx)) {
+			n++
+		}
+	}
+	return n
+}
+
 // Leave takes the connection out of the register and all groups.
 func (m *Set) Leave(slot uint32, c *conn.Conn) {
 	m.attendAll(slot, c, false)
