@@ -8,6 +8,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/system/build"
+	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/control/peers"
 	"github.com/pushfleet/pushfleet/pushd/control/tune"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
@@ -57,6 +58,12 @@ func (n *Node) buildChecker() {
 			return addr
 		}}
 	domains := selfprobe.Domains{Token: n.testToken, Certificates: n.items.Certificates.Get,
+		PusherKey: func() (string, bool) {
+			if apps := n.items.Pusher.Get(); len(apps) > 0 {
+				return apps[0].Key, n.cfg.Auth == config.AuthPusher
+			}
+			return "", false
+		},
 		Names: func() (names []string) {
 			if n.cfg.Drill { // the names lead to the original fleet
 				return nil

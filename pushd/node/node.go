@@ -131,6 +131,7 @@ type Node struct {
 
 	hasLoops atomic.Bool // the event loops run, and have all connections of a predecessor
 	cutOff   atomic.Bool // see setCutOff
+	linkedAt time.Time   // when setCutOff last found the node not isolated
 	unready  atomic.Bool // the last result of readiness, which is too slow for each publish
 }
 

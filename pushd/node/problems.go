@@ -44,7 +44,8 @@ func (n *Node) problems() (all []pushdapi.Problem) {
 
 // setCutOff makes clients and publishers leave a gateway that has lost its fleet. A load balancer that keeps open
 // connections would otherwise leave them without messages. The gateway serves again once it has the revocations that
-// it has missed, because the other nodes do not wait for it.
+// it has missed, because the other nodes do not wait for it. An isolated member only asks its clients to leave, and
+// only for a minute, because it may be the last survivor, which must serve the clients that return.
 func (n *Node) setCutOff(cutOff bool) {
 	if cutOff {
 		n.catchUp.SetBehind()
@@ -52,7 +53,11 @@ func (n *Node) setCutOff(cutOff bool) {
 	cutOff = cutOff || n.catchUp.Behind() && !n.member.Alone()
 	n.cutOff.Store(cutOff)
 	n.publish.SetCutOff(cutOff)
-	n.drainer.Evacuate(cutOff)
+	isolated := n.member.Isolated()
+	if !isolated {
+		n.linkedAt = time.Now()
+	}
+	n.drainer.Evacuate(cutOff || isolated && time.Since(n.linkedAt) < time.Minute)
 }
 
 // readiness returns why the node should get no new connections, or nil.

@@ -22,6 +22,7 @@ func (n *Node) sample(ctx context.Context, s *figures.Sample) {
 	addStore := sampleStore(n.inbox)
 	s.HealthInput = healthInput(n.shared, n.bearers, s.At)
 	s.Acks = n.stored.Acks()
+	s.Isolated = n.member.Isolated()
 	n.loops.Gather(ctx, s)
 	s.Node, s.Version, s.State = n.cfg.NodeName, build.Version, n.drainer.Phase().String()
 	s.Started, s.UptimeSeconds = n.started, time.Since(n.started).Seconds()

@@ -23,6 +23,9 @@ const (
 // ProbeUser begins the name by which a node connects to itself.
 const ProbeUser = "pushd-probe-"
 
+// CheckTokenPrefix begins the client tokens of a check.
+const CheckTokenPrefix = "check."
+
 // CheckUser begins the user names of pushctl check. No token or certificate may name such a user.
 const CheckUser = ProbeUser + "check-"
 

@@ -18,7 +18,7 @@ import (
 const CheckLifetime = 15 * time.Minute
 
 // CheckTokenPrefix begins the client tokens of a check.
-const CheckTokenPrefix = "check."
+const CheckTokenPrefix = push.CheckTokenPrefix
 
 // CheckUserPrefix begins the user names of a check.
 const CheckUserPrefix = push.CheckUser
@@ -69,6 +69,7 @@ func PublicURL(text string) (*url.URL, error) {
 	if err != nil || u.Hostname() == "" || schemes[u.Scheme] == "" {
 		return nil, errors.New("is not a URL such as https://push.example.com")
 	}
-	path := strings.TrimSuffix(strings.TrimRight(u.Path, "/"), "/connect") + "/connect"
+	path := strings.TrimSuffix(strings.TrimRight(u.Path, "/"), "/v1/dispatch")
+	path = strings.TrimSuffix(path, "/connect") + "/connect"
 	return &url.URL{Scheme: schemes[u.Scheme], Host: u.Host, Path: path}, nil
 }

@@ -37,6 +37,7 @@ const (
 	RequestUnsent      = "unsent"       // messages that the server API refuses, by token and by the application of their receivers
 	RequestDelay       = "delay"        // clients that are written a message over 1 s after it was published
 	RequestLate        = "late"         // clients that do not read or answer in time
+	RequestIsolated    = "isolated"     // clients of a node that is cut off from its fleet
 	RequestTest        = "test"         // the nodes' own test messages and logins; see TestRoute
 )
 
@@ -84,6 +85,7 @@ func (w Windows) Plus(o Windows) Windows {
 
 // HealthInput is what a node's health rules need beyond its public statistics.
 type HealthInput struct {
+	Isolated                       bool                         // the node is cut off from its fleet
 	BroadcastRate                  int64                        // the knob broadcast.rate_max
 	OOMKills                       int64                        // recent crashes that came with an OOM kill on the machine
 	CrashInterval                  time.Duration                // the longest time between two of the recent crashes

@@ -138,9 +138,9 @@ type Harm struct {
 	Seconds float64 `json:"seconds"`         // since it began
 }
 
-// UnservedKinds returns the kinds of Harm. The Users of their series are the users who are in that state now.
+// UnservedKinds returns the kinds of Harm, and then the other ways in which a connected user is not served. The Users of their series are the users who are in that state now.
 func UnservedKinds() []string {
-	return []string{RequestDeliver, RequestResume, RequestDelay, RequestLate, RequestSubscribe}
+	return []string{RequestDeliver, RequestResume, RequestDelay, RequestLate, RequestSubscribe, RequestIsolated}
 }
 
 // OutlastsConnection reports whether the users with a Harm are often between two connections, and count meanwhile.

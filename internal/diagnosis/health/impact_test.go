@@ -46,6 +46,10 @@ func TestOneIncidentIsOneEntryWithItsCause(t *testing.T) {
 	refused := pushdapi.Incident{Code: "connects_refused", App: "shop", Severity: "critical", Users: 40, Since: began, Evidence: "a wrong key"}
 	late := pushdapi.Incident{Code: "delivery_slow", App: "shop", Severity: "warning", Users: 9, Since: began, Evidence: "they wait", Symptom: true}
 
+	full := pushdapi.Incident{Code: "connects_refused", App: "shop", Severity: "critical", Users: 40, Since: began, Evidence: "the node is full", Symptom: true}
+	tests := pushdapi.Incident{Code: "tests_failing", App: "shop", Severity: "critical", Since: began, Evidence: "look at DNS", Symptom: true}
+
+	f(`critical; shop 40 users, 2 effects, cause " the node is full"; tests_failing (effect); connects_refused (effect)`, func(*View) {}, tests, full)
 	f(`critical; shop 40 users, 2 effects, cause " a wrong key"; connects_refused (effect); loop_silent; delivery_slow (effect)`, problem(1, "loop_silent", time.Hour), late, refused)
 	f(`critical; shop 9 users, 1 effects, cause "loop_silent gw-2: it fails"; loop_silent; delivery_slow (effect)`, problem(1, "loop_silent", time.Hour), late)
 	f(`critical; shop 9 users, 1 effects, cause " they wait"; loop_silent; delivery_slow (effect)`, problem(1, "loop_silent", time.Minute), late) // it began too late

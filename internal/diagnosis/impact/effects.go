@@ -67,6 +67,8 @@ func effectOf(kind string) *effect {
 		return &effect{code: "failures_rising", text: "do not acknowledge stored messages", counted: "acknowledgements are overdue", next: "pushctl inbox", shareMin: 0.05, chronic: true}
 	case pushdapi.RequestDeliver:
 		return &effect{code: "dropping", text: "lose messages", counted: "their queues drop messages", next: "pushctl top --by drops", shareMin: 0.05, sudden: true}
+	case pushdapi.RequestIsolated:
+		return &effect{code: "dropping", text: "are on a node that is cut off from the fleet", counted: "messages do not arrive", next: "pushctl nodes", sudden: true, symptom: true}
 	case pushdapi.RequestDelay:
 		return &effect{code: "delivery_slow", text: "get messages over 1 s late", counted: "messages wait", next: "pushctl top --by wait", shareMin: 0.05, symptom: true}
 	case pushdapi.RequestLate:

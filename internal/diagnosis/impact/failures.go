@@ -103,9 +103,8 @@ func (a *assessment) measureRequests(e *effect, failures []*series, steps int) (
 		h = a.worstApp(h, id.Part, steps)
 	case id.Kind == pushdapi.RequestTest:
 		// A firewall may always keep the nodes from the public address and from each other's API.
-		inside := id.Part == pushdapi.TestRoute || id.Part == pushdapi.TestStore
 		h.share = h.failed / h.of
-		h.enough = inside || a.usualOf(key{Kind: id.Kind, Part: id.Part}) > 0
+		h.enough = id.Part == pushdapi.TestRoute || id.Part == pushdapi.TestStore || a.usualOf(key{Kind: id.Kind, Part: id.Part}) > 0
 	case id.Kind == pushdapi.RequestAPITLS || id.Part == unknownToken: // scanners cause these too
 		rejected := id.Part == unknownToken || id.Reason == "refused" || id.Reason == "left"
 		h.enough = h.enough && rejected && a.successes(e.of, "", "").last(lastingSteps).sum() == 0
@@ -151,6 +150,7 @@ func (a *assessment) assessFailure(id key, e *effect, failures []*series) {
 	if risen == nil || e.chronic && a.young {
 		return
 	}
+	a.distrustTestLogin(id, steps)
 	h := a.measure(e, risen, steps)
 	if !isHarmful(e, h, open != nil) {
 		a.noticeUntested(id, risen)
@@ -279,7 +279,7 @@ func describeFailure(open *entry, e *effect, h harm, risen []*series, steps int)
 	open.Symptom = e.symptom && top.Reason != pushdapi.DelayPaced || isSymptom(top.Reason)
 	if top.Kind == pushdapi.RequestTest {
 		open.Evidence, open.Nodes = top.detail+adviceFor(top.Kind, top.Reason), nil // the nodes that test are not at fault
-		if top.Reason == "login" {
+		if isTestLogin(top.key) {
 			open.Next += " " + pushdapi.TestURL(top.Part)
 		}
 		return

@@ -8,11 +8,29 @@ import (
 
 // This file reports the test logins at the fleet's public URLs.
 
-// noticeUntested reports a test login that has never passed.
+func isTestLogin(k key) bool {
+	return k.Kind == pushdapi.RequestTest && !slices.Contains([]string{pushdapi.TestRoute, pushdapi.TestStore, pushdapi.TestAPI}, k.Part)
+}
+
+// distrustTestLogin forgets that a test login has ever passed if real users log in while it fails, as they do behind a
+// filter for bots. The first of the steps may have logins from before the failure.
+func (a *assessment) distrustTestLogin(id key, steps int) {
+	var usual float64
+	for k, l := range a.usual {
+		if k.Kind == kindLogin {
+			usual += l.Count
+		}
+	}
+	if isTestLogin(id) && a.successes(kindLogin, "", "").last(min(steps-1, lastingSteps)).mean() > stoppedShare*usual {
+		a.set(id, 0)
+	}
+}
+
+// noticeUntested reports a failing test login that says nothing about the users.
 func (a *assessment) noticeUntested(id key, risen []*series) {
-	if id.Kind == pushdapi.RequestTest && id.Part != pushdapi.TestAPI && a.successes(id.Kind, "", id.Part).sum() == 0 {
-		a.notices = append(a.notices, pushdapi.Incident{Code: effectOf(id.Kind).code, Message: testSubject(id.Part) + " have never passed, so that address is not watched",
-			Evidence: risen[0].detail, Next: "pushctl check " + pushdapi.TestURL(id.Part)})
+	if isTestLogin(id) && a.usualOf(id) == 0 {
+		a.notices = append(a.notices, pushdapi.Incident{Code: effectOf(id.Kind).code, Evidence: risen[0].detail, Next: "pushctl check " + pushdapi.TestURL(id.Part),
+			Message: testSubject(id.Part) + " have never passed or fail while users log in, so that address is not watched"})
 	}
 }
 
@@ -20,8 +38,7 @@ func (a *assessment) noticeUntested(id key, risen []*series) {
 func (a *assessment) testLogins() map[string]bool {
 	var passed map[string]bool
 	for k, s := range a.series {
-		inside := slices.Contains([]string{pushdapi.TestRoute, pushdapi.TestStore, pushdapi.TestAPI}, k.Part)
-		if k.Kind != pushdapi.RequestTest || inside || s.counts.sum() == 0 {
+		if !isTestLogin(k) || s.counts.sum() == 0 {
 			continue
 		}
 		if passed == nil {

@@ -40,9 +40,10 @@ type Config struct {
 	OnRevert func(knobs, why string)
 	// Health is the node's state in a word.
 	Health func() string
-	// Vet and Warn are those of agent.Config.
-	Vet  func(values map[string]string, limited []string) error
-	Warn func(values map[string]string) []string
+	// Vet, Warn and Lockouts are those of agent.Config.
+	Vet      func(values map[string]string, limited []string) error
+	Warn     func(values map[string]string) []string
+	Lockouts func(changes []knob.Change) []keeperapi.Refusal
 
 	ExhaustedQuota func() float64           // see pushdapi.HealthInput; may be nil
 	AddLoad        func(map[string]float64) // adds figures for the keepers; may be nil
@@ -65,7 +66,7 @@ func New(c Config) (*Follower, error) {
 	f.agent, err = agent.New(agent.Config{
 		Client: c.Client, Registry: c.Registry, Dir: c.Dir, Log: c.Log,
 		ID: c.ID, Epoch: c.Epoch, Address: c.Address, Version: c.Version, Labels: c.Labels, Tokens: c.Tokens, Peers: peers,
-		Figures: c.GuardFigures, Harms: c.harms, Problems: c.problems, Dimension: pushdapi.FigureDimension, OnRevert: c.OnRevert, Vet: c.Vet, Warn: c.Warn, Documents: c.Documents, Successor: c.Successor,
+		Figures: c.GuardFigures, Harms: c.harms, Problems: c.problems, Dimension: pushdapi.FigureDimension, OnRevert: c.OnRevert, Vet: c.Vet, Warn: c.Warn, Lockouts: c.Lockouts, Documents: c.Documents, Successor: c.Successor,
 		Status: c.status,
 	})
 	if err != nil {

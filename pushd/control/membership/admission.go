@@ -120,6 +120,12 @@ func (m *Member) CutOffGateway() bool {
 	return others.OnGateway && p != nil && p.NotReady
 }
 
+// Isolated reports whether the node's clients miss the messages of the other nodes.
+func (m *Member) Isolated() bool {
+	p := m.Problem()
+	return p != nil && p.Code == pushdapi.ProblemIsolated
+}
+
 // Alone reports whether the node knows no other node.
 func (m *Member) Alone() bool {
 	if m.peers == nil {

@@ -49,7 +49,7 @@ type Request struct {
 	AckOnly bool
 
 	// Claimed is the URL of a request that a Route has claimed, and otherwise nil. Such a request is a WebSocket
-	// handshake whose query and credentials are left to the route.
+	// handshake whose query and credentials are left to the route, apart from the token of a test login.
 	Claimed *url.URL
 
 	// RefusedPath is the path of a well-formed request that is not a valid request of a client, and otherwise empty.

@@ -2,6 +2,7 @@ package wire
 
 import (
 	"net/http"
+	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 )
@@ -30,5 +31,8 @@ func readClaimed(h *requestHead, route Route) (*Request, *HTTPError) {
 		r.WSProtocol = route.Subprotocol()
 	}
 	r.Client = clientOfQuery(r.Claimed.Query())
+	if token := bearer(h.fields.get("Authorization")); strings.HasPrefix(token, push.CheckTokenPrefix) {
+		r.Token = token
+	}
 	return r, nil
 }

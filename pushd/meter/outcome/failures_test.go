@@ -35,5 +35,9 @@ func TestFailuresCountUsersButNotStrangers(t *testing.T) {
 		m.Admitted(addr(7), fmt.Sprint(i))
 	}
 	f(1000, func(i int) Client { return Client{User: fmt.Sprint(i), Addr: addr(7)} }) // behind a proxy
-	f(1, func(i int) Client { return Client{User: fmt.Sprint("forged", i), Addr: addr(7)} })
+	f(1, func(i int) Client {                                                         // real users keep getting in
+		m.Admitted(addr(7), fmt.Sprint("visitor", i))
+		return Client{User: fmt.Sprint("forged", i), Addr: addr(7)}
+	})
+	f(1000, func(i int) Client { return Client{User: fmt.Sprint("new", i), Addr: addr(7)} }) // no user does
 }

@@ -23,6 +23,7 @@ type Meter struct {
 	mu      sync.Mutex
 	rows    map[key]*row
 	rotated time.Duration
+	periods uint32 // that have ended
 	short   shortSessions
 
 	failures map[pushdapi.SeriesKey]*failure
@@ -104,6 +105,7 @@ func (m *Meter) Sample(now time.Duration) (all []pushdapi.Outcome) {
 	m.short.age(now)
 	if now-m.rotated >= periodLength {
 		m.rotated = now
+		m.periods++
 		for _, f := range m.failures {
 			f.users = [...]pushdapi.Numbers{nil, f.users[0], f.users[1]}
 		}

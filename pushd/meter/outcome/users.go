@@ -11,7 +11,8 @@ import (
 )
 
 // Before its login, a client can claim any name. It therefore counts by its address, unless several users share that
-// address and this user has logged in from there. Requests without a name from unknown addresses are those of scanners.
+// address, as behind a proxy. The name then counts if its user has logged in from there, or if no new user gets in from
+// there any more, which a forger cannot cause. Requests without a name from unknown addresses are those of scanners.
 
 // Admitted notes that a user has logged in from an address.
 func (m *Meter) Admitted(addr netip.Addr, user string) {
@@ -23,6 +24,7 @@ func (m *Meter) Admitted(addr netip.Addr, user string) {
 	address, pair := login{addr: addr.As16()}, login{addr: addr.As16(), user: user}
 	if m.admitted.has(address) && !m.admitted.has(pair) {
 		m.admitted.add(login{addr: addr.As16(), shared: true})
+		m.admitted.add(login{addr: addr.As16(), period: m.periods + 1})
 	}
 	m.admitted.add(address)
 	m.admitted.add(pair)
@@ -61,10 +63,15 @@ func (m *Meter) identify(k pushdapi.SeriesKey, c Client, h hashes) (hash uint32,
 		return h.address, m.admitted.has(login{addr: addr}) || isOfRealClients(k.Reason)
 	case m.admitted == nil || k.Reason == "expired" || k.Reason == "claims": // nobody has got in yet, or the name has a valid signature
 		return h.name, true
-	case m.admitted.has(login{addr: addr, shared: true}) && m.admitted.has(login{addr: addr, user: c.User}):
+	case m.admitted.has(login{addr: addr, shared: true}) && (m.admitted.has(login{addr: addr, user: c.User}) || !m.admitsNewUsers(addr)):
 		return h.name, true
 	}
 	return h.address, true
+}
+
+// admitsNewUsers reports whether a further user has logged in from an address in the last 10 to 20 s.
+func (m *Meter) admitsNewUsers(addr [16]byte) bool {
+	return m.admitted.has(login{addr: addr, period: m.periods + 1}) || m.periods > 0 && m.admitted.has(login{addr: addr, period: m.periods})
 }
 
 func isBeforeLogin(kind string) bool {
@@ -81,6 +88,7 @@ type login struct {
 	addr   [16]byte
 	user   string
 	shared bool
+	period uint32 // in which a further user has logged in; Meter.periods plus 1
 }
 
 // logins remembers recent logins in 128 KiB. A new login may displace an old one.

@@ -176,6 +176,16 @@ func (c Count) Connected(sketch pushdapi.Numbers) pushdapi.Numbers {
 	return rest
 }
 
+// Answering returns a sketch of the users who are not silent.
+func (c Count) Answering() (sketch pushdapi.Numbers) {
+	for _, u := range c.Sampled {
+		if u.State != pushdapi.UserSilent {
+			sketch = pushdapi.AddToSketch(sketch, u.Hash)
+		}
+	}
+	return sketch
+}
+
 // Count returns the users of each application that has any.
 func (c *Census) Count(now uint32) map[uint8]Count {
 	all := map[uint8]Count{}

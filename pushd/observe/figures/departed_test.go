@@ -26,3 +26,19 @@ func TestPollingUsersReadLateOnlyUntilTheyLeave(t *testing.T) {
 		}
 	}
 }
+
+func TestUsersOfAnIsolatedNodeAreUnserved(t *testing.T) {
+	var node conn.Shared
+	for i, user := range []string{"a", "b", "asleep"} {
+		node.Meters.Census.Enter(0, uint64(i), service.Member{User: service.Hash(user), Transport: push.ProtoWS})
+	}
+	node.Meters.Census.SetState(0, 2, pushdapi.UserSilent)
+	for isolated, want := range map[bool]int64{false: 0, true: 2} {
+		var s Sample
+		s.Isolated = isolated
+		new(serviceMeter).fill(&s, &serviceSum{}, &node, 0)
+		if s.Service.Unserved != want {
+			t.Errorf("isolated %v: %d users are unserved, want %d", isolated, s.Service.Unserved, want)
+		}
+	}
+}

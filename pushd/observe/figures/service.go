@@ -95,6 +95,11 @@ func (m *serviceMeter) fill(s *Sample, sum *serviceSum, node *conn.Shared, now u
 		s.Sampled = append(s.Sampled, count.Sampled...)
 	}
 	s.omitDeparted(byName)
+	if s.Isolated {
+		for app, count := range byName {
+			s.addUnserved(pushdapi.SeriesKey{Kind: pushdapi.RequestIsolated, App: app, Reason: pushdapi.ProblemIsolated}, count.Answering())
+		}
+	}
 	for cause, users := range sum.unserved {
 		s.addUnserved(pushdapi.SeriesKey{Kind: cause.Harm.Kind(), App: name(cause.App), Reason: cause.Reason}, users)
 	}

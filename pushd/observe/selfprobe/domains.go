@@ -5,17 +5,20 @@ import (
 	"context"
 	"crypto/tls"
 	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"net/url"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
 	"github.com/pushfleet/pushfleet/client"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
 // Domains is what a Checker needs to log in through the fleet's public addresses.
@@ -26,6 +29,8 @@ type Domains struct {
 	Token func() string
 	// Certificates returns those that this node serves to clients.
 	Certificates func() []tls.Certificate
+	// PusherKey returns the key of a Pusher application, or "". only says that the node admits no other clients.
+	PusherKey func() (key string, only bool)
 	// Dial connects to host:443. It is nil except in tests.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
 }
@@ -44,31 +49,27 @@ func (c *Checker) checkDomains(ctx context.Context, _ Target) {
 			case err == nil:
 				c.c.Paths.Report(name, "", "")
 			case ctx.Err() == nil:
-				c.c.Paths.Report(name, "login", fmt.Sprintf("%s cannot log in there (%v)", c.c.Node, err))
+				c.c.Paths.Report(name, reasonOf(err), fmt.Sprintf("%s cannot log in there (%v)", c.c.Node, err))
 			}
 		})
 	}
 	running.Wait()
 }
 
-func (c *Checker) logIn(ctx context.Context, name, token string) error {
-	address, err := pushdapi.PublicURL(pushdapi.TestURL(name))
-	if err != nil {
-		return err
+// reasonOf returns the code of a node that had no room for the login, and otherwise "login".
+func reasonOf(err error) string {
+	var refusal pushdapi.Error
+	status, refused := errors.AsType[*client.StatusError](err)
+	if refused && json.Unmarshal(status.Body, &refusal) == nil && slices.Contains([]string{"max_conns", "busy", "address"}, refusal.Code) {
+		return refusal.Code
 	}
+	return "login"
+}
+
+func (c *Checker) logIn(ctx context.Context, name, token string) error {
 	ctx, cancel := context.WithTimeout(ctx, c.timeout)
 	defer cancel()
-	transport := &http.Transport{DialContext: c.c.Domains.Dial, TLSClientConfig: &tls.Config{
-		InsecureSkipVerify: true, // replaced by VerifyConnection
-		VerifyConnection:   func(s tls.ConnectionState) error { return c.verify(address.Hostname(), s.PeerCertificates) },
-	}}
-	defer transport.CloseIdleConnections()
-	address.RawQuery = "user=" + pushdapi.CheckUser(token)
-	conn, err := client.Dial(ctx, address.String(), client.DialOptions{Token: token, Transport: transport})
-	if err == nil {
-		_, err = conn.Next(0) // the hello
-		conn.Close()
-	}
+	err := c.logInAsClients(ctx, pushdapi.TestURL(name), token)
 	if errors.Is(ctx.Err(), context.DeadlineExceeded) {
 		return fmt.Errorf("no response within %v", c.timeout)
 	}
@@ -76,6 +77,71 @@ func (c *Checker) logIn(ctx context.Context, name, token string) error {
 		return wrapped.Err
 	}
 	return err
+}
+
+// logInAsClients follows a dispatch address, and uses the Pusher protocol at a site that serves no other.
+func (c *Checker) logInAsClients(ctx context.Context, text, token string) error {
+	address, err := pushdapi.PublicURL(text)
+	if err != nil {
+		return err
+	}
+	address.RawQuery = "user=" + pushdapi.CheckUser(token)
+	if strings.HasSuffix(text, wire.PathDispatch) {
+		return c.logInByDispatch(ctx, address, token)
+	}
+	key, onlyPusher := c.c.Domains.PusherKey()
+	if key == "" || !onlyPusher {
+		_, err = c.firstFrame(ctx, address, "ws", token)
+		if status, refused := errors.AsType[*client.StatusError](err); key == "" || !refused || status.Code != http.StatusNotFound {
+			return err
+		}
+	}
+	address = withPath(address, "/app/"+key)
+	address.RawQuery = "protocol=7"
+	frame, err := c.firstFrame(ctx, address, "ws", token)
+	if err == nil && !bytes.Contains(frame, []byte("pusher:connection_established")) {
+		return fmt.Errorf("the first Pusher event is %.200s", frame)
+	}
+	return err
+}
+
+func (c *Checker) logInByDispatch(ctx context.Context, address *url.URL, token string) error {
+	response, err := c.firstFrame(ctx, withPath(address, wire.PathDispatch), "stream", token)
+	if err != nil {
+		return err
+	}
+	var where pushdapi.Dispatch
+	if json.Unmarshal(response, &where) != nil || len(where.URLs) == 0 {
+		return errors.New("the response names no node")
+	}
+	node, err := pushdapi.PublicURL(where.URLs[0])
+	if err != nil || address.Scheme == "https" && node.Scheme != "https" { // the libraries refuse it too
+		return fmt.Errorf("clients cannot use the address %.100q", where.URLs[0])
+	}
+	node.RawQuery = address.RawQuery
+	_, err = c.firstFrame(ctx, node, "ws", token)
+	return err
+}
+
+// withPath replaces the /connect at the end of an address.
+func withPath(address *url.URL, path string) *url.URL {
+	other := *address
+	other.Path = strings.TrimSuffix(other.Path, wire.Path) + path
+	return &other
+}
+
+func (c *Checker) firstFrame(ctx context.Context, address *url.URL, protocol, token string) ([]byte, error) {
+	transport := &http.Transport{DialContext: c.c.Domains.Dial, TLSClientConfig: &tls.Config{
+		InsecureSkipVerify: true, // replaced by VerifyConnection
+		VerifyConnection:   func(s tls.ConnectionState) error { return c.verify(address.Hostname(), s.PeerCertificates) },
+	}}
+	defer transport.CloseIdleConnections()
+	conn, err := client.Dial(ctx, address.String(), client.DialOptions{Protocol: protocol, Token: token, Transport: transport})
+	if err != nil {
+		return nil, err
+	}
+	defer conn.Close()
+	return conn.Next(0)
 }
 
 // verify also trusts the node's own certificates, whose issuer the host need not know.

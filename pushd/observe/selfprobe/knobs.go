@@ -9,6 +9,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/config/knob"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
 // NewInterval declares the knob for CheckerConfig.Interval.
@@ -24,7 +25,7 @@ const URLsKnob = "check.urls"
 // NewURLs declares the knob for the public URLs among Domains.Names.
 func NewURLs(r *knob.Registry) *knob.List[string] {
 	return knob.NewWordList(r, knob.Spec{Name: URLsKnob, Risk: knob.Low,
-		Help: "The URLs at which your users connect, such as that of a load balancer or CDN. At every check, one node of the fleet logs in at each of these URLs and at the fleet's domains."},
+		Help: "The URLs at which your users connect, such as that of a load balancer, a CDN or /v1/dispatch. At every check, one node of the fleet logs in at each of these URLs and at the fleet's domains."},
 		"URL", readURL)
 }
 
@@ -38,6 +39,9 @@ func readURL(text string) (string, error) {
 	}
 	if strings.ContainsAny(text, "@?") {
 		return "", errors.New("has a password or a query: remove it, because the test login has its own token")
+	}
+	if strings.HasSuffix(strings.TrimRight(text, "/"), wire.PathDispatch) {
+		address = withPath(address, wire.PathDispatch)
 	}
 	return address.String(), nil
 }

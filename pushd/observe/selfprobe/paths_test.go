@@ -13,6 +13,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/gobwas/ws"
+	"github.com/gobwas/ws/wsutil"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
@@ -72,7 +74,7 @@ func TestLoginThroughADomain(t *testing.T) {
 		t.Helper()
 		c, got := checkerOf("a", netip.AddrPort{}, nil), ""
 		c.c.Paths.Report = func(path, reason, detail string) { got = path + " " + reason + ": " + detail }
-		c.c.Domains = Domains{Names: func() []string { return []string{domain} }, Token: func() string { return "token" }, Certificates: func() []tls.Certificate { return own },
+		c.c.Domains = Domains{PusherKey: noPusher, Names: func() []string { return []string{domain} }, Token: func() string { return "token" }, Certificates: func() []tls.Certificate { return own },
 			Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 				return new(net.Dialer).DialContext(ctx, network, server.Listener.Addr().String())
 			}}
@@ -90,10 +92,53 @@ func TestEveryPublicURLIsTested(t *testing.T) {
 	names := []string{"a.test", "b.test", "c.test", "d.test", "e.test", "f.test"}
 	c, reported := checkerOf("a", netip.AddrPort{}, nil), make(chan string, len(names))
 	c.c.Paths.Report = func(path, _, _ string) { reported <- path }
-	c.c.Domains = Domains{Names: func() []string { return names }, Token: func() string { return "token" },
+	c.c.Domains = Domains{PusherKey: noPusher, Names: func() []string { return names }, Token: func() string { return "token" },
 		Dial: func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }}
 	c.checkDomains(t.Context(), Target{})
 	if len(reported) != len(names) {
 		t.Errorf("%d of %d URLs were tested", len(reported), len(names))
 	}
+}
+
+func noPusher() (string, bool) { return "", false }
+
+func TestLoginGoesTheWayOfTheClients(t *testing.T) {
+	var asked []string
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		asked = append(asked, r.Host+r.URL.Path)
+		switch {
+		case r.URL.Path == "/v1/dispatch":
+			fmt.Fprintln(w, `{"urls":["http://node.test/connect"]}`)
+		case r.Host == "full.test":
+			http.Error(w, `{"code":"max_conns","error":"full"}`, http.StatusServiceUnavailable)
+		case r.Host == "site.test" && r.URL.Path == "/connect":
+			http.NotFound(w, r)
+		default:
+			if socket, _, _, err := ws.UpgradeHTTP(r, w); err == nil {
+				_ = wsutil.WriteServerText(socket, []byte(`{"event":"pusher:connection_established"}`)) // the result shows a failure
+				socket.Close()
+			}
+		}
+	}))
+	defer server.Close()
+	f := func(address, key string, onlyPusher bool, want string) {
+		t.Helper()
+		asked = nil
+		c := checkerOf("a", netip.AddrPort{}, nil)
+		c.c.Paths.Report = func(_, reason, _ string) { asked = append(asked, "="+reason) }
+		c.c.Domains = Domains{Names: func() []string { return []string{address} }, Token: func() string { return "token" },
+			PusherKey: func() (string, bool) { return key, onlyPusher },
+			Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
+				return new(net.Dialer).DialContext(ctx, network, server.Listener.Addr().String())
+			}}
+		c.checkDomains(t.Context(), Target{})
+		if got := strings.Join(asked, " "); got != want {
+			t.Errorf("got %q, want %q", got, want)
+		}
+	}
+	f("http://push.test/v1/dispatch", "", false, "push.test/v1/dispatch node.test/connect =")
+	f("http://site.test/connect", "k", true, "site.test/app/k =")
+	f("http://site.test/connect", "k", false, "site.test/connect site.test/app/k =")
+	f("http://site.test/connect", "", false, "site.test/connect =login")
+	f("http://full.test/connect", "k", false, "full.test/connect =max_conns")
 }

@@ -24,6 +24,9 @@ func (h *Handshakes) admitDialect(slot uint32, r *wire.Request) {
 		return
 	}
 	c := h.switchToDialect(slot)
+	if h.isTestLogin(r) {
+		c.Set(conn.FlagCheckUser)
+	}
 	h.members.PermitDialect(slot)
 	if terms.Deadline > 0 {
 		c.SetExpiry(h.conns.Deadline(time.Now().Add(terms.Deadline)))
@@ -36,6 +39,15 @@ func (h *Handshakes) admitDialect(slot uint32, r *wire.Request) {
 	if h.tee.Active() {
 		h.tee.Sample(slot, c, []string{h.conns.GuestName(slot, c)}, 0)
 	}
+}
+
+// isTestLogin reports whether a request of the dialect has the token of a check, so that it is no real client's.
+func (h *Handshakes) isTestLogin(r *wire.Request) bool {
+	if r.Token == "" || h.access.Verifier == nil {
+		return false
+	}
+	_, err := h.access.Verifier.Verify(r.Token, 0)
+	return err == nil
 }
 
 // rejectDialect completes the handshake before it refuses, because the dialect's clients learn from the close code

@@ -1,7 +1,9 @@
 package handshake_test
 
 import (
+	"fmt"
 	"net/http"
+	"net/netip"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
@@ -40,4 +42,17 @@ func TestForwardedAddressIsPerRequest(t *testing.T) {
 	c.Answer()
 	c.Send(sessiontest.Request(push.ProtoStream, "user=bob&poll=60", "X-Forwarded-For: 203.0.113.9"))
 	c.Response(http.StatusForbidden)
+}
+
+func TestRefusedUpgradesCountByTheirForwardedAddress(t *testing.T) {
+	r := sessiontest.New(t)
+	r.Node.Meters.Outcomes.Admitted(netip.MustParseAddr("192.0.2.99"), "other")
+	for i := range 5 {
+		c := r.Raw()
+		c.Send(sessiontest.Request(push.ProtoStream, fmt.Sprint("user=u", i), "Sec-WebSocket-Key: x", fmt.Sprint("X-Forwarded-For: 192.0.2.", i+1)))
+		c.Response(http.StatusBadRequest)
+	}
+	if got := r.Node.Meters.Outcomes.Failures(); len(got) != 1 || got[0].Reason != "upgrade" || len(got[0].Users) != 5 {
+		t.Errorf("got %+v, want 5 users with the reason upgrade", got)
+	}
 }

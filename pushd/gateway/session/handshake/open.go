@@ -243,6 +243,9 @@ func (h *Handshakes) parse(slot uint32, b []byte, leaving bool) (n int) {
 		h.relayRequest(slot, req, b[:n], b)
 		return len(b)
 	case errors.As(err, &bad):
+		if req != nil { // the head is complete, so it has the proxy's own header
+			h.forwarded(slot, b[:n])
+		}
 		h.rejectInvalid(slot, bad, req, b)
 		return n
 	case n == 0:
