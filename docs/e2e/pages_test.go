@@ -33,7 +33,7 @@ const (
 
 // shortDemo shortens the probes of the pages that use "make run", and expects their harmful rollout to be undone.
 var shortDemo = []string{"sudo bin/", "", "--node 127.0.0.1:7401", "--node 127.0.0.1:7401 --duration 1s",
-	"conns.max 20 --plan 1,all", "conns.max 20 --plan 1,all | grep '^rolled back on demo'"}
+	"queue.messages_max 1 --plan 1,all", "queue.messages_max 1 --plan 1,all | grep '^rolled back on demo'"}
 
 func startDemo(x *terminal) {
 	x.leave("", "pushctl bench demo\n")()
