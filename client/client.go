@@ -119,6 +119,11 @@ type Options struct {
 	// Pos is where to go on: what Pos returned to an earlier client of the same user.
 	Pos string
 
+	// ReportURL is an address of your application, to which the client posts a report while it has no connection. Pass
+	// the body to backend.API.Report there. The request goes through Transport, with the cookies of Jar. Without
+	// ReportURL, the report goes to the gateway, which the client may not reach either.
+	ReportURL string
+
 	// Transport is nil for http.DefaultTransport. One of your own may trust other certificates or use a proxy.
 	Transport http.RoundTripper
 }
@@ -126,9 +131,10 @@ type Options struct {
 // Client is one user's connection to whichever node there is. Its methods may be called at any time,
 // from handlers too.
 type Client struct {
-	url     string
-	options Options
-	random  func(most time.Duration) time.Duration
+	url      string
+	options  Options
+	random   func(most time.Duration) time.Duration
+	reporter reporter
 
 	// Of Run alone.
 	token   string

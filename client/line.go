@@ -86,6 +86,8 @@ type command struct {
 	KeepFollowed bool `json:"keep_followed,omitempty"`
 	Last         bool `json:"last,omitempty"`
 	Times        bool `json:"times,omitempty"`
+
+	*failure
 }
 
 // line is a WebSocket to a node. It lives as long as its context, whose cause says why it ended.
@@ -187,9 +189,9 @@ func refusal(err error) error {
 	}
 	if json.Unmarshal(response.Body, &body) != nil || body.Code == "" || body.Error == "" || strings.Trim(body.Code, "abcdefghijklmnopqrstuvwxyz_") != "" {
 		if response.Code == http.StatusUnauthorized { // a proxy may check tokens too
-			return &CloseError{Code: 4201, Reason: "a proxy rejected the token"}
+			return unanswered{&CloseError{Code: 4201, Reason: "a proxy rejected the token"}, "proxy"}
 		}
-		return fmt.Errorf("unexpected response %s: not from pushd; check the URL and any proxy", response.status)
+		return unanswered{fmt.Errorf("unexpected response %s: not from pushd; check the URL and any proxy", response.status), "proxy"}
 	}
 	code := map[string]int{"expired": 4201, "shadow": 4004, "barred": 4001, "max_conns": 4104, "keys": 4105,
 		"address": 4109, "denied": 4110, "app_full": 4111, "busy": 4112}[body.Code]

@@ -32,6 +32,11 @@ func (c *Client) drain(ctx context.Context, l *listener, fail context.CancelCaus
 		c.mu.Unlock()
 		called, err := l.call(ctx, j)
 		if err != nil {
+			var open *line
+			c.update(func() { open = c.line })
+			if ctx.Err() == nil {
+				c.reportOnLine(open, "handler", "error", 0)
+			}
 			fail(err)
 			return
 		}

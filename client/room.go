@@ -107,6 +107,7 @@ func (c *Client) wants(g *group) (token func(context.Context) (string, error), m
 
 // bindCommand returns the command that joins a group, or false if the line ends before there is a token.
 func (c *Client) bindCommand(l *line, g *group) (command, bool) {
+	began := time.Now()
 	for retries := 0; ; retries++ {
 		token, members := c.wants(g)
 		bind := command{Type: "bind", Group: g.name, Resume: true, Members: members}
@@ -120,6 +121,9 @@ func (c *Client) bindCommand(l *line, g *group) (command, bool) {
 		}
 		if l.ctx.Err() == nil {
 			c.report(fmt.Errorf("%s: cannot get a subscription token: %w", g.name, err))
+			if waited := time.Since(began); waited >= reportAfter {
+				c.reportOnLine(l, "subscribe", "error", waited)
+			}
 		}
 		if !l.wait(c.random(backoff.Delay(retries, time.Second, 10*time.Second))) {
 			return bind, false

@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/timing/backoff"
@@ -40,14 +41,25 @@ func (c *Client) stay(ctx context.Context, handled <-chan struct{}) error {
 		return fmt.Errorf("%q is not a valid node URL: use https://HOST/connect", c.url)
 	}
 	c.route = route{home: *u}
-	for {
+	var reports sync.WaitGroup
+	defer reports.Wait()
+	reporting, endReports := context.WithCancel(ctx)
+	defer endReports()
+	for down := time.Now(); ; {
 		opened, err := c.attempt(ctx, handled)
 		if ctx.Err() != nil {
 			return err
 		}
 		retry, final := c.judge(opened, err)
-		if final {
+		if token, ok := errors.AsType[tokenError](err); ok && final {
+			return token.error
+		} else if final {
 			return err
+		}
+		if opened > 0 {
+			down = time.Now().Add(retry)
+		} else {
+			c.reportAttempt(reporting, &reports, err, time.Since(down))
 		}
 		if c.options.OnLost != nil {
 			c.options.OnLost(err, retry)
@@ -107,17 +119,16 @@ func retryLimit(tries int) time.Duration {
 // attempt connects, and returns when that is over: how long the connection was open, and why it ended.
 func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Duration, error) {
 	// The longer it has failed, the more others wait for the same node.
-	soon, cancel := context.WithTimeoutCause(ctx, helloWait+retryLimit(c.tries), errors.New("timed out waiting for the server"))
+	soon, cancel := context.WithTimeoutCause(ctx, helloWait+retryLimit(c.tries), unanswered{errors.New("timed out waiting for the server"), "timeout"})
 	defer cancel()
 	c.fresh = false
 	if err := c.fetchCredentials(soon); err != nil {
-		return 0, err
+		if soon.Err() != nil {
+			err = unanswered{err, "timeout"}
+		}
+		return 0, tokenError{err}
 	}
-	transport := c.options.Transport
-	if transport == nil {
-		transport = http.DefaultTransport
-	}
-	transport = cookieTransport{next: transport, jar: c.options.Jar, origin: c.options.Origin}
+	transport := c.transport()
 	u, err := c.route.next(soon, transport, c.token)
 	if err != nil {
 		return 0, err
@@ -125,6 +136,7 @@ func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Dur
 	query := u.Query()
 	query.Set("network", cmp.Or(query.Get("network"), "other"))
 	query.Set("resume", "1")
+	query.Set("reports", "1")
 	query.Set("last", c.newest) // only lines change it
 	unacked := c.Pos() != c.newest
 	if unacked {
@@ -179,7 +191,15 @@ func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Dur
 		l.leave()
 	}
 	c.update(func() { c.line = nil })
-	return time.Since(opened), context.Cause(l.ctx)
+	return max(1, time.Since(opened)), context.Cause(l.ctx)
+}
+
+func (c *Client) transport() http.RoundTripper {
+	transport := c.options.Transport
+	if transport == nil {
+		transport = http.DefaultTransport
+	}
+	return cookieTransport{next: transport, jar: c.options.Jar, origin: c.options.Origin}
 }
 
 // serve starts what an open line needs, until it ends.

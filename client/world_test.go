@@ -27,9 +27,10 @@ type world struct {
 	ended  chan error
 	refuse func() (int, string) // status and body in place of a line; nil: let in
 
-	mu    sync.Mutex
-	lines []*end
-	seen  []string // messages, gaps, and what becomes of the connection
+	mu      sync.Mutex
+	lines   []*end
+	reports []string // the address and the body of each
+	seen    []string // messages, gaps, and what becomes of the connection
 }
 
 // inWorld runs a test with a client that is connecting.
@@ -75,6 +76,12 @@ func (w *world) run() {
 func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 	w.mu.Lock()
 	refuse := w.refuse
+	if r.Method == http.MethodPost {
+		defer w.mu.Unlock()
+		body, _ := io.ReadAll(r.Body)
+		w.reports = append(w.reports, r.URL.String()+" "+string(body))
+		return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
+	}
 	w.mu.Unlock()
 	if refuse != nil {
 		status, body := refuse()

@@ -11,6 +11,7 @@ import (
 	"net/url"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/pushfleet/pushfleet/client/publish"
@@ -21,6 +22,7 @@ import (
 type API struct {
 	node    string
 	options publish.Options
+	reports atomic.Int32 // calls of Report that are running
 }
 
 // NewAPI returns the API at an address such as http://127.0.0.1:7401.
@@ -36,6 +38,22 @@ func (a *API) Broadcast(ctx context.Context, m publish.Message) (publish.Result,
 // User reports whether a user is connected, and how.
 func (a *API) User(ctx context.Context, user string) (User, error) {
 	return call[User](ctx, a, request{path: []string{"users", user}})
+}
+
+// Report forwards the body of a request to a client's report URL. user is whom your own session names, or empty; a report
+// without a user can raise only a notice. While 16 calls are running, further reports are dropped with an error.
+func (a *API) Report(ctx context.Context, user string, body io.Reader) error {
+	const runningMax, bytesMax = 16, 1 << 10
+	text, err := io.ReadAll(io.LimitReader(body, bytesMax))
+	if err != nil {
+		return err
+	}
+	defer a.reports.Add(-1)
+	if a.reports.Add(1) > runningMax {
+		return errors.New("too many reports are being forwarded")
+	}
+	_, err = call[struct{}](ctx, a, request{method: http.MethodPost, path: []string{"reports"}, query: url.Values{"user": {user}}, body: json.RawMessage(text)})
+	return err
 }
 
 // Kick closes a user's connections.
@@ -198,6 +216,9 @@ func fields(m publish.Message) map[string]any {
 	}
 	if m.AckTimeout != 0 {
 		body["ack_timeout"] = m.AckTimeout.Seconds()
+	}
+	if !m.EventTime.IsZero() {
+		body["event_time"] = m.EventTime.UnixMilli()
 	}
 	if m.TTL != 0 {
 		body["ttl"] = m.TTL.Seconds()

@@ -44,6 +44,9 @@ type Message struct {
 	Except      string        // the connection to leave out: see client.Client.ID
 	AckTimeout  time.Duration // for a stored message to users: the back end gets the event unacked after this time
 	Retain      bool          // keep it as its group's last value for new subscribers; nil Data clears that value
+
+	// EventTime is when the event happened. The message's delay then counts from there, so that a late back end shows.
+	EventTime time.Time
 }
 
 // Result is what became of a message, in connections but for Absent, Kept and Stored, which count users.
@@ -212,9 +215,18 @@ func encode(m Message, data json.RawMessage) []byte {
 		Retain bool     `json:"retain,omitempty"`
 
 		AckTimeout float64 `json:"ack_timeout,omitempty"`
-	}{m.User, m.Users, m.Group, data, m.ID, m.Class, ttl, m.Key, m.Groups, m.Event, m.From, m.Except, m.Retain, m.AckTimeout.Seconds()})
+		EventTime  int64   `json:"event_time,omitempty"`
+	}{m.User, m.Users, m.Group, data, m.ID, m.Class, ttl, m.Key, m.Groups, m.Event, m.From, m.Except, m.Retain, m.AckTimeout.Seconds(), millis(m.EventTime)})
 	if err != nil {
 		panic(err) // strings, and data that was encoded before
 	}
 	return append(line, '\n')
+}
+
+// millis returns the milliseconds since 1970, or 0 for the zero time.
+func millis(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return t.UnixMilli()
 }

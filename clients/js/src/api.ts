@@ -104,6 +104,11 @@ export interface Options {
   concurrent?: boolean;
   /** Where to go on: the `pos` of an earlier connection of the same user. */
   pos?: string;
+  /**
+   * An address of your application, to which the client posts a report of its failure while it has no WebSocket. Pass the
+   * body to `report` of `pushfleet/backend` there. Without it, the report goes to the gateway, which may be out of reach.
+   */
+  reportUrl?: string;
   /** Where there is no global one, as in Node 20: that of the module `ws`. Without any, requests do. */
   WebSocket?: SocketClass;
   fetch?: typeof fetch;

@@ -198,7 +198,7 @@ export interface ServerApi {
   /** Returns what happened to a user's messages and connections. */
   readonly userHistory: (user: string) => Promise<History>;
   /** Sends a message to `rate` users a second: to `users`, `group` or `app`, or else to everybody who is connected. */
-  readonly startJob: (job: Omit<Message, "user" | "groups" | "retain"> & { app?: string; rate: number }) => Promise<Job>;
+  readonly startJob: (job: Omit<Message, "user" | "groups" | "retain" | "event_time"> & { app?: string; rate: number }) => Promise<Job>;
   readonly jobs: () => Promise<Job[]>;
   readonly job: (id: string) => Promise<Job>;
   readonly changeJob: (id: string, change: { state?: "running" | "paused" | "cancelled"; rate?: number }) => Promise<Job>;
@@ -228,7 +228,19 @@ export interface RevokingServerApi extends FullServerApi {
   readonly wiped: () => Promise<Wiped>;
 }
 
+/** The call for clients with a `reportUrl`. It is a type of its own for the same reason. */
+export interface ReportingServerApi extends RevokingServerApi {
+  /**
+   * Forwards the body of a request to `reportUrl`. `user` is whom your own session names; a report without a user can
+   * raise only a notice. It never rejects, and resolves to whether a node has counted the report. While 16 calls are
+   * running, further reports are dropped.
+   */
+  readonly report: (user: string | undefined, body: string) => Promise<boolean>;
+}
+
 const timeoutMs = 30_000; // of one request
+const reportsMax = 16; // that are forwarded at once
+const reportLengthMax = 1024;
 
 /** Reports whether a request has failed before a node could have seen it. Node, Bun and Deno name the cause differently. */
 function neverSent(error: unknown): boolean {
@@ -240,9 +252,10 @@ function neverSent(error: unknown): boolean {
  * @param nodes addresses of the server API, such as `http://127.0.0.1:7401`. After a failure, the next address is used.
  * The failed call is repeated there if it only reads, or if it has not reached a node.
  */
-export function serverApi(nodes: string | string[], options: Options = {}): RevokingServerApi {
+export function serverApi(nodes: string | string[], options: Options = {}): ReportingServerApi {
   const addresses = [nodes].flat().map(node => node.replace(/\/+$/, ""));
   let current = 0;
+  let reports = 0;
 
   async function send(target: string, init: RequestInit): Promise<Response> {
     if (!addresses.length) throw failure("unreachable", "the server API needs at least one address");
@@ -277,8 +290,23 @@ export function serverApi(nodes: string | string[], options: Options = {}): Revo
     const refused = await refusal(response);
     throw refused ? failure(refused.code, refused.error) : failure("unreachable", `HTTP ${response.status} from a proxy`);
   }
+
+  async function report(user: string | undefined, body: string): Promise<boolean> {
+    if (reports >= reportsMax) return false;
+    reports++;
+    try {
+      await call("POST", ["reports"], { user }, JSON.parse(body.slice(0, reportLengthMax)) as object);
+      return true;
+    } catch {
+      return false;
+    } finally {
+      reports--;
+    }
+  }
+
   const follows = async (method: string, ...path: string[]): Promise<string[]> => (await call<{ groups: string[] }>(method, path)).groups;
   return {
+    report,
     broadcast: message => call("POST", ["broadcast"], {}, message),
     user: user => call("GET", ["users", user]),
     kick: user => call("DELETE", ["users", user, "sessions"]),

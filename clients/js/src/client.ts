@@ -3,7 +3,7 @@ import { failure, rethrow } from "./errors.js";
 import { Groups } from "./groups.js";
 import { newInbox, type Inbox } from "./inbox.js";
 import type { Connection, Options, State, Subscription, SubscriptionOptions, Why } from "./api.js";
-import { openSocket, request, type Ask, type Events, type Extension, type Frame } from "./lines.js";
+import { openSocket, request, type Ask, type Events, type Extension, type Frame, type Tell } from "./lines.js";
 import { coversStore } from "./position.js";
 
 const steadyMs = 5000; // open for so long, a connection counts as good
@@ -13,6 +13,9 @@ const requestMs = 10_000; // for a request in place of a command
 const offlineMs = 60_000; // between attempts of a machine that says it is offline: it errs
 const drainMs = 900_000; // for which the addresses of a drain are good
 const ackMs = 1000; // for further messages to share an acknowledgement
+const outageMs = 5000; // without a connection, before a failure is reported
+const reportMs = 15_000; // between two reports of one stage, and more during a long outage
+const reportMaxMs = 90_000;
 const foreverMs = 2e9; // nearly the longest timer
 
 /** A token whose `nbf` is still ahead will work later, while a new token would be just as early. */
@@ -36,7 +39,7 @@ const signs = ["online", "offline", "visibilitychange", "pageshow", "pagehide"];
 type Window = Partial<Pick<EventTarget, "addEventListener">> & {
   location?: { href: string };
   document?: { hidden: boolean };
-  navigator?: { onLine?: boolean; connection?: { type?: string } };
+  navigator?: { onLine?: boolean; userAgent?: string; connection?: { type?: string } };
   WebSocket?: Options["WebSocket"];
 };
 const page = globalThis as Window;
@@ -78,6 +81,12 @@ export class Client implements Connection {
   #refreshing?: Promise<unknown>;
   #tries = 0; // since a connection was good
 
+  readonly #id = String(Math.random()); // tells clients apart in reports without a user
+  readonly #nextReport: Record<string, number> = {}; // by stage
+  #stage = ""; // that the present attempt has reached
+  #down = 0; // when the first attempt of this outage began, or 0
+  #forbidden = false; // by the page's Content-Security-Policy
+
   // WebSocket is for those whom it reaches. If it fails where a request gets through, requests do.
   #byRequest = false; // the present attempt
   #shut = 0; // the last attempts were so many WebSockets that did not reach a node
@@ -96,14 +105,18 @@ export class Client implements Connection {
     this.#options = options;
     this.#socket = options.WebSocket ?? page.WebSocket;
     this.#acked = this.#pos = options.pos ?? "";
-    this.#inbox = newInbox(this.#pos, options.concurrent, this.#ackSoon);
+    this.#inbox = newInbox(this.#pos, options.concurrent, this.#ackSoon, this.#tell);
     this.#groups = new Groups(this.#inbox, options, {
-      ask: options.extend?.(this.#ask, this.#reconnect) ?? this.#ask,
+      ask: options.extend?.(this.#ask, this.#reconnect, this.#tell) ?? this.#ask,
       refresh: this.#refresh,
       reconnect: this.#reconnect,
       hasMissed: this.#hasMissed,
     });
     for (const sign of signs) page.addEventListener?.(sign, this.#sign, { signal: this.#life.signal });
+    page.addEventListener?.("securitypolicyviolation", event => {
+      const { blockedURI, disposition } = event as Event & { blockedURI: string; disposition: string };
+      this.#forbidden ||= disposition === "enforce" && this.#at.startsWith(blockedURI.replace(/^ws/, "http").replace(/\?.*/, ""));
+    }, { signal: this.#life.signal });
     this.#after(Timer.attempt, 0, this.#attempt); // the caller has no connection yet
   }
 
@@ -172,6 +185,25 @@ export class Client implements Connection {
     }
   }
 
+  /** Tells the nodes that the user is not served. A report has nothing of the application's data. */
+  readonly #tell: Tell = (stage, reason, waited = 0) => {
+    const now = Date.now(), { reportUrl } = this.#options;
+    if (now < (this.#nextReport[stage] ?? 0) || page.navigator?.onLine === false) return;
+    this.#nextReport[stage] = now + Math.min(reportMaxMs, reportMs + (this.#opened ? 0 : waited));
+    const client = ["client=", "version="].flatMap(name => this.#query.find(parameter => parameter.startsWith(name))?.slice(name.length) ?? []).join("/");
+    const report = { type: "report", stage, reason, waited_ms: waited, client: (client || page.navigator?.userAgent)?.slice(0, 200), id: this.#id };
+    if (this.#opened && this.#send) void this.#ask(report);
+    else void this.#post(stage, reportUrl ?? this.#home + "?report=1", { ...report, ...!reportUrl && { token: this.#token } });
+  };
+
+  /** A body of plain text needs no preflight, so a report also leaves a page whose origin the node does not list. */
+  async #post(stage: string, url: string, report: object): Promise<void> {
+    try {
+      const { ok } = await this.#fetch(url, { method: "POST", body: JSON.stringify(report), keepalive: true });
+      if (!ok) this.#nextReport[stage] = Date.now() + reportMaxMs;
+    } catch { /* the next report follows by itself */ }
+  }
+
   #after(timer: Timer, ms: number, then: () => unknown): void {
     this.#stop(timer);
     this.#timers.set(timer, setTimeout(then, Math.min(ms, foreverMs)));
@@ -215,6 +247,8 @@ export class Client implements Connection {
     try {
       this.#byRequest = false; // a slow token says nothing about streams
       this.#fresh = false;
+      this.#down ||= Date.now();
+      this.#stage = "token";
       const renews = this.#token === undefined && (this.#options.token ?? this.#options.refreshCookie);
       if (!renews || await this.#renew(signal)) this.#open(signal);
     } catch (error) {
@@ -258,6 +292,7 @@ export class Client implements Connection {
       end: (code, reason, pause) => { if (!signal.aborted) this.#lost(code, this.#said || reason, this.#said ? this.#advice : pause); },
     };
     this.#said = "";
+    this.#stage = "connect";
     this.#byRequest = !this.#socket || this.#shut > (this.#blocked ? 0 : 1);
     if (Date.now() > this.#until) this.#urls = [];
     this.#at = this.#urls[0] ?? this.#home;
@@ -296,7 +331,7 @@ export class Client implements Connection {
   #address(poll?: number): string {
     const network = page.navigator?.connection?.type ?? "other";
     // A position acknowledges the messages before it, so say when handlers have not finished them.
-    const own = { resume: 1, ping: "text", network, last: this.#pos, ...this.pos !== this.#pos && { ack: 0 }, ...poll && { poll } };
+    const own = { resume: 1, reports: 1, ping: "text", network, last: this.#pos, ...this.pos !== this.#pos && { ack: 0 }, ...poll && { poll } };
     const more = this.#groups.parameters(this.#byRequest);
     if (!this.#options.onMessage) more.push("tries=0"); // messages that reach no handler must not be parked
     return this.#url(own, more);
@@ -351,6 +386,8 @@ export class Client implements Connection {
       return;
     }
     this.#opened = Date.now();
+    this.#down = 0;
+    this.#forbidden = false;
     this.#blocked &&= this.#byRequest;
     // An overloaded node fails WebSockets just as a firewall does, so the fallback is not for good.
     if (this.#blocked) this.#after(Timer.attempt, this.#socketMs * (1 + Math.random()), this.#trySocket);
@@ -510,6 +547,7 @@ export class Client implements Connection {
   #lost(code: number, reason: string, pause?: number): void {
     const good = this.#steady(), fallback = this.#byRequest && !!this.#socket && !this.#opened;
     this.#shut = this.#opened || this.#byRequest || code >= 4000 ? 0 : this.#shut + 1;
+    if (!this.#opened) this.#failed(code, reason);
     if (this.#blocked && this.#shut === 1 && code === 1006) pause ??= 0; // WebSockets are still blocked
     this.#hangUp();
     if (good) {
@@ -542,6 +580,15 @@ export class Client implements Connection {
     const retryMs = Math.round(pause ?? (offline || Math.random() * backoffMs(++this.#tries)));
     this.#after(Timer.attempt, retryMs, this.#attempt);
     this.#set("waiting", { code, reason, retryMs });
+  }
+
+  /** Reports an attempt that has failed, unless a node has refused it and so knows of it. */
+  #failed(code: number, reason: string): void {
+    if (code === 1001 || page.navigator?.onLine === false) this.#down = 0; // the page is hidden, or the device is offline
+    const waited = Date.now() - this.#down, proxy = /from a (proxy|node)$/.test(reason);
+    if (!this.#down || waited < outageMs || !proxy && (code !== 1006 || /^[a-z_]+: /.test(reason))) return;
+    const connects = this.#stage === "connect";
+    this.#tell(this.#stage, connects && this.#forbidden ? "csp" : reason === "timed out" ? "timeout" : proxy ? "proxy" : connects ? "network" : "error", waited);
   }
 
   /** Ends it for good. What has arrived is still handled. */

@@ -1,7 +1,7 @@
 import { backoffMs } from "./backoff.js";
 import { rethrow, unhandled } from "./errors.js";
 import type { Gap, Message, Presence, SubscriptionOptions } from "./api.js";
-import type { Frame } from "./lines.js";
+import type { Frame, Tell } from "./lines.js";
 import { concernsInbox, coversStore, holdUser } from "./position.js";
 
 const most = 1000; // that wait for a handler
@@ -72,8 +72,9 @@ export interface Inbox {
  *
  * @param concurrent lets listeners pass each other
  * @param ack is called when pos may have moved
+ * @param tell is called when a handler has failed
  */
-export function newInbox(start: string, concurrent: boolean | undefined, ack: (urgent: boolean) => void): Inbox {
+export function newInbox(start: string, concurrent: boolean | undefined, ack: (urgent: boolean) => void, tell: Tell): Inbox {
   let waiting: [Frame, Audience][] = [];
   const due: [Listener, Job][] = []; // retries whose time has come
   let busy = false;
@@ -163,6 +164,7 @@ export function newInbox(start: string, concurrent: boolean | undefined, ack: (u
           turn.failed = true;
           if (frame.gpos ?? turn.hasPos) fallBehind(listener, turn);
         }
+        tell("handler", "error");
         rethrow(error);
       }
       listener.jobs.shift();

@@ -46,6 +46,9 @@ export interface Frame {
 /** Sends a command. Always resolves: with the node's answer, or with an error of the client. */
 export type Ask = (command: object) => Promise<Frame>;
 
+/** Reports a failure to the nodes, unless the stage was reported recently. */
+export type Tell = (stage: string, reason: string, waitedMs?: number) => void;
+
 /** The options through which `pushfleet/rooms` extends the core. They are not public. */
 export interface Extension {
   /** Sees each frame first, and may change it. */
@@ -53,7 +56,7 @@ export interface Extension {
   /** The node has asked for a new token. */
   onRefused?(): void;
   /** Returns the function that sends binds and unbinds. */
-  extend?(ask: Ask, reconnect: () => void): Ask;
+  extend?(ask: Ask, reconnect: () => void, tell: Tell): Ask;
   /** Reports whether a request without WebSocket must leave a group out for now. */
   defers?(group: string): boolean;
   /** Reports whether a join of a group waits for a subscription token. */

@@ -2,7 +2,7 @@
 import { failure, rethrow } from "./errors.js";
 import { fetchPage, type PageRequest, type Template } from "./history.js";
 import { connect as connectCore, type Connection, type Message, type Options, type SocketClass, type Subscription, type SubscriptionOptions } from "./index.js";
-import type { Ask, Continuing, Extension, Filling, Frame } from "./lines.js";
+import type { Ask, Continuing, Extension, Filling, Frame, Tell } from "./lines.js";
 import { Delivered, withHistory, withMissed } from "./views.js";
 
 export { streamText, type SavedText, type TextOptions, type TextStream } from "./views.js";
@@ -10,6 +10,7 @@ export { streamText, type SavedText, type TextOptions, type TextStream } from ".
 const reuseMs = 10_000; // of a subscription token; each long poll needs one
 const connectWaitMs = 2000; // for a subscription token, before the connection opens without its group
 const tokenWaitMs = 10_000; // for a subscription token, before it is requested again
+const outageMs = 5000; // without a subscription token, before the failure is reported
 const urlMax = 7500; // proxies often read 8 KiB
 const idsMax = 32; // of earlier connections, whose own messages may still be replayed
 
@@ -134,6 +135,7 @@ class Rooms {
   readonly groups = new Map<string, Group>();
   ask!: Ask;
   reconnect!: () => void;
+  tell!: Tell;
   /** Stands for the open WebSocket; undefined without one. */
   socket?: object;
   /** The latest request without a WebSocket. */
@@ -211,12 +213,14 @@ class Rooms {
   };
 
   async #extras(name: string, wanted: () => boolean): Promise<object> {
+    const began = Date.now();
     for (let tries = 0, group; (group = this.groups.get(name)) && wanted(); tries++) {
       try {
         return { token: await tokenWithin(group, tokenWaitMs), members: wantsList(group) };
       } catch (error) {
         if (!wanted()) break;
         this.report(failure("token", `${name}: cannot get a subscription token: ${error}`));
+        if (Date.now() - began >= outageMs) this.tell("subscribe", "error", Date.now() - began);
         await new Promise(resolve => setTimeout(resolve, Math.random() * Math.min(10_000, 1000 * 2 ** tries)));
       }
     }
@@ -268,7 +272,7 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
     WebSocket: Socket && delayed(Socket, address => rooms.complete(address, false)),
     async fetch(address, init) {
       const send = options.fetch ?? fetch, url = address as string;
-      if (init?.keepalive) return send(url, init); // in place of a command
+      if (init?.keepalive) return send(url, init); // a report, or a request in place of a command
       rooms.template = { fetch: send, url, init };
       return send(await rooms.complete(url, true), init);
     },
@@ -288,7 +292,8 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
     onFrame: rooms.frame,
     defers: name => !!rooms.groups.get(name)?.deferred,
     needsToken: name => [...rooms.groups.get(name)?.subscribers ?? []].some(({ options }) => !!options.token),
-    extend(ask, reconnect) {
+    extend(ask, reconnect, tell) {
+      rooms.tell = tell;
       rooms.reconnect = reconnect;
       rooms.ask = ask;
       return rooms.membership;

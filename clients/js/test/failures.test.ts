@@ -217,5 +217,5 @@ test("the client needs neither the URL class nor a streamed body", inWorld(async
   } finally {
     globalThis.URL = URL;
   }
-  assert.deepEqual([urls, w.seen], [["https://push.example/connect?user=Zo%C3%AB&resume=1&ping=text&network=other&last=&gpos=%40&gaps=lost"], [1]]);
+  assert.deepEqual([urls, w.seen], [["https://push.example/connect?user=Zo%C3%AB&resume=1&reports=1&ping=text&network=other&last=&gpos=%40&gaps=lost"], [1]]);
 }));

@@ -97,7 +97,8 @@ export class Socket {
   onmessage: ((event: { data: string }) => void) | null = null;
   onclose: ((event: { code: number; reason: string }) => void) | null = null;
   onerror: ((event: object) => void) | null = null;
-  readonly sent: Record<string, unknown>[] = [];
+  readonly sent: Record<string, unknown>[] = []; // without reports
+  readonly reports: Record<string, unknown>[] = [];
   closed = false; // by the client
   readonly query: URLSearchParams;
 
@@ -110,7 +111,8 @@ export class Socket {
   }
 
   send(text: string): void {
-    this.sent.push(JSON.parse(text) as Record<string, unknown>);
+    const command = JSON.parse(text) as Record<string, unknown>;
+    (command["type"] === "report" ? this.reports : this.sent).push(command);
   }
 
   close(): void {
@@ -136,6 +138,7 @@ export class World {
   readonly sockets: Socket[] = [];
   readonly seen: unknown[] = []; // data of messages, and gaps
   readonly states: [State, (number | string)?][] = [];
+  readonly reports: Record<string, unknown>[] = []; // that were posted, each with its url
   why?: Why;
   random = 0.5;
   push!: Connection;
@@ -157,8 +160,12 @@ export class World {
         this.states.push(why ? [state, why.code ?? why.reason] : [state]);
       },
       WebSocket: Opened,
-      fetch: () => Promise.reject(new TypeError("Failed to fetch")),
       ...options,
+      fetch: (address, init) => {
+        if (init?.method !== "POST") return options.fetch?.(address, init) ?? Promise.reject(new TypeError("Failed to fetch"));
+        this.reports.push({ url: address, ...JSON.parse(init.body as string) as object });
+        return Promise.resolve(new Response());
+      },
     });
     return this;
   }
