@@ -24,6 +24,8 @@ func fleetBoard() *board {
 	b.add(4, statHeight, figure("Waiting logins", look{unit: "short", warn: []float64{100, 10000}, about: aboutLogins}, `sum(pushd_logins_waiting$S)`))
 	b.add(12, height, graph("Affected users", look{problem: true, allClear: "no incident", unit: "short", soft: 1, about: "By application, as in pushctl status, which also names the likely cause. An incident that counts only messages is at 0 here: see its share."}, affected("pushd_impact_users")))
 	b.add(12, height, graph("Affected share of users or messages", look{warn: []float64{aboveZero, 0.25}, problem: true, allClear: "no incident", unit: "percentunit", soft: 0.25, about: "By application. An incident is critical from 25 %."}, affected("pushd_impact_ratio")))
+	b.add(24, height, graph("Users whose clients report a failure", look{problem: true, allClear: "no report", unit: "short", soft: 1, about: "By the stage that fails. pushctl status names the reason and the version of the clients."},
+		line{`max by (stage) (pushd_reported_users$S > 0)` + orAllClear("stage", "no report"), "{{stage}}"}))
 	b.add(12, height, graph("Success rates", look{less: true, warn: []float64{0.75, 0.99}, unit: "percentunit", percent: true, about: "Includes retries, and is 100 % without requests. pushctl status shows each application and its top error."},
 		line{`1 - ` + refused + ` / clamp_min(` + requests + `, 1e-9)`, "{{kind}}"}))
 	b.add(12, height, graph("Nodes with each problem", look{problem: true, allClear: "no problem", unit: "short", soft: 1, stack: true, about: "pushctl status describes the problems."},

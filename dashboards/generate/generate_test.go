@@ -144,7 +144,7 @@ func golden(t *testing.T) (names []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return append(names, regexp.MustCompile(`\bpushd_(app|impact|locked_out)_\w+`).FindAllString(string(reference), -1)...)
+	return append(names, regexp.MustCompile(`\bpushd_(app|impact|locked_out|reported)_\w+`).FindAllString(string(reference), -1)...)
 }
 
 // With a scrape every 60 s, a window of a minute has one sample, and Grafana's default $__rate_interval is a minute.

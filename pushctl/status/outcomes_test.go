@@ -91,16 +91,6 @@ func TestHandshakesAreCountedOnEveryListener(t *testing.T) {
 	}
 }
 
-func TestOnlyRepeatedShortSessionsAreALoop(t *testing.T) {
-	d := &drill{T: t}
-	n := d.node("a", nil, nil)
-	for i := range 5 {
-		d.get(fmt.Sprintf("http://%s/connect?user=visitor%d", n.Client(), i))
-		d.get("http://" + n.Client() + "/connect?user=ann")
-	}
-	counts(n, "loop() 3/3")
-}
-
 func TestDroppingConnectionsAreCounted(t *testing.T) {
 	d := &drill{T: t}
 	n := d.node("a", nil, func(c *testnode.Config) {

@@ -32,6 +32,8 @@ func Status(r *health.Report, wide bool, st Style) []string {
 		verdict = units.Plural(len(r.Acknowledged), "acknowledged incident")
 	} else if manyUnserved(r.Service) { // an incident opens only once that has lasted
 		verdict, mark = "users unserved, no incident yet", Warn
+	} else if s := r.Service; s != nil && s.Users > 0 && s.Reporting == 0 { // no client would report a failure
+		verdict = "nodes' view only: healthy"
 	}
 	head := Sides(left, verdict)
 	lines := []string{st.Apply(Strong, left) + head[len(left):len(head)-len(verdict)] + st.Apply(mark, verdict), ""}
@@ -81,6 +83,7 @@ func statusUsers(r *health.Report) []string {
 		units.Count(s.Unserved), orNone(s.Unserved > 0, " ("+share(s.Unserved)+")"),
 		units.Count(s.Silent), orNone(s.Silent > 0, " ("+share(s.Silent)+usual+")"))
 	text += orNone(r.LockedOut > 0, "; "+units.Count(r.LockedOut)+" locked out")
+	text += orNone(s.Reporting > 0 && s.Reporting < s.Users, "; the clients of "+share(s.Reporting)+" report their failures")
 	return append(hang("users", text, statusSeverity), "")
 }
 

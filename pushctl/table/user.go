@@ -77,7 +77,7 @@ func Gather(user string, answers []*pushdapi.UserInfo) *Whereabouts {
 		delete(silent, node)
 		w.Online = w.Online || there.Online
 		w.BarredSeconds = max(w.BarredSeconds, there.BarredSeconds)
-		if there.Online || there.Replay > 0 || len(there.DroppedBy) > 0 {
+		if there.Online || there.Replay > 0 || len(there.DroppedBy) > 0 || there.Report != nil {
 			w.Nodes = append(w.Nodes, there)
 		}
 	}
@@ -125,6 +125,9 @@ func User(w *Whereabouts, now time.Time, wide bool, st Style) []string {
 	for i, n := range notes {
 		notes[i] = Cut(n, Columns)
 	}
+	if r := w.lastReport(); r != nil {
+		notes = append(notes, Wrap(reportNote(r), "  ", Columns)...)
+	}
 	if w.Stored != nil {
 		for _, n := range w.Stored.notes(w.User) {
 			notes = append(notes, Wrap(n, "  ", Columns)...)
@@ -137,6 +140,21 @@ func User(w *Whereabouts, now time.Time, wide bool, st Style) []string {
 		lines = append(append(lines, ""), userHistory(w.History, now, wide, st)...)
 	}
 	return lines
+}
+
+// lastReport returns the latest report that any node has received, or nil.
+func (w *Whereabouts) lastReport() (last *pushdapi.Report) {
+	for _, there := range w.Nodes {
+		if r := there.Report; r != nil && (last == nil || r.AgoSeconds < last.AgoSeconds) {
+			last = r
+		}
+	}
+	return last
+}
+
+func reportNote(r *pushdapi.Report) string {
+	return Safe(fmt.Sprintf("%s reported a failure %s ago at the stage %s, with the reason %q%s", cmp.Or(r.Client, "a client"), units.Seconds(r.AgoSeconds), r.Stage, r.Reason,
+		orNone(r.WaitedMS >= 1000, ", after "+units.Seconds(float64(r.WaitedMS/1000)))))
 }
 
 // revocationsShown limits the lines about revocations to the latest.

@@ -10,6 +10,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/broker/jobs"
 	"github.com/pushfleet/pushfleet/pushd/gateway/dispatch"
 	"github.com/pushfleet/pushfleet/pushd/message"
+	"github.com/pushfleet/pushfleet/pushd/meter/outcome"
 )
 
 // Server serves the API. Its exported fields may be set until the first request, and its methods may be called
@@ -28,6 +29,8 @@ type Server struct {
 	Eraser    Eraser
 	// OnRefusal is told for which application and which users a refused message was meant. It may be nil.
 	OnRefusal func(token, app string, users []string)
+	// Outcomes counts the reports of clients and the event times of messages.
+	Outcomes *outcome.Meter
 
 	broker   *broker.Broker
 	buffers  buffers
@@ -39,6 +42,7 @@ type Server struct {
 // New returns the API of a broker.
 func New(b *broker.Broker) *Server {
 	return &Server{
+		Outcomes: new(outcome.Meter),
 		broker:   b,
 		buffers:  buffers{max: max(b.Messages.Max()/8, 4<<20)},
 		messages: sync.Pool{New: func() any { return new(message.Message) }},

@@ -148,6 +148,8 @@ func (p *Server) checkJob(g *access.Grant, o *pushdapi.JobOrder) error {
 	switch {
 	case o.User != "" || o.Groups != nil || o.App != "" && o.Group != "" || o.Users != nil && o.App+o.Group != "":
 		return &message.Error{Code: "bad_target", Message: "a job can have only one of users, group and app; omit all three to send to all users"}
+	case o.EventTime != 0:
+		return message.BadField("event_time is not allowed in a job, because a job delays its messages on purpose")
 	case o.Retain:
 		return message.BadField("retain is not allowed in a job, because a job sends to individual users; use POST /v1/broadcast")
 	case o.Group != "" && g != nil && !g.All() && len(g.Users) == 0:

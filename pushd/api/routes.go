@@ -37,6 +37,7 @@ func (p *Server) routes() []route {
 		{"POST", "/v1/send", keeperapi.CallSend, send(false)},
 		{"POST", "/v1/broadcast", keeperapi.CallBroadcast, send(true)},
 		{"POST", "/v1/publish", keeperapi.CallPublish, func(w http.ResponseWriter, r *http.Request, _ names) { p.servePublish(w, r) }},
+		{"POST", "/v1/reports", keeperapi.CallSend, p.serveReport},
 		{"GET", "/v1/openapi.json", "", func(w http.ResponseWriter, _ *http.Request, _ names) {
 			w.Header()["Content-Type"] = asJSON
 			_, _ = w.Write(described) // a failure means that the client is gone

@@ -204,6 +204,8 @@ func (p *Server) accept(g *access.Grant, text []byte, m *message.Message, all bo
 	err := p.admit(g, m, all)
 	if err != nil {
 		p.reportRefusal(g, m, err)
+	} else if !m.EventTime.IsZero() {
+		m.Late = p.Outcomes.Published(tokenName(g), p.broker.FirstApp(m), time.Since(m.EventTime), int(m.Weight()))
 	}
 	return err
 }
@@ -249,10 +251,10 @@ func duration(text string, most time.Duration) (time.Duration, error) {
 // serveUser shows a user's connections.
 func (p *Server) serveUser(w http.ResponseWriter, r *http.Request, u string) {
 	info := p.broker.User(u)
-	info.Node = p.Node
+	info.Node, info.Report = p.Node, p.Outcomes.LastReport(u)
 	info.UnansweredNodes = everywhere(p, r, func(there *pushdapi.UserInfo) {
 		info.Online = info.Online || there.Online
-		if there.Online || there.Replay > 0 || len(there.DroppedBy) > 0 {
+		if there.Online || there.Replay > 0 || len(there.DroppedBy) > 0 || there.Report != nil {
 			info.Elsewhere = append(info.Elsewhere, *there)
 		}
 	})

@@ -55,8 +55,13 @@ func (b *batch) begin(now int64, r *receipt.Receipt) {
 	b.tally = Counts{}
 }
 
-// stamp returns the time from which other nodes count the age of the messages.
-func (b *batch) stamp() uint64 { return b.p.Transit.Stamp(b.at - int64(b.upload)) }
+// stamp returns the time from which other nodes count the age of a message.
+func (b *batch) stamp(s *message.Message) uint64 {
+	if s.Late > b.upload {
+		return b.p.Transit.StampEvent(b.at, s.Late)
+	}
+	return b.p.Transit.Stamp(b.at - int64(b.upload))
+}
 
 // deliverToUser adds an encoded message for a user's connections. mark is its ID in the replay buffers, or 0.
 func (b *batch) deliverToUser(s *message.Message, user *message.Text, msg slab.Ref, mark uint64) message.Outcome {
@@ -76,7 +81,6 @@ func (b *batch) deliverToUser(s *message.Message, user *message.Text, msg slab.R
 func (b *batch) deliverToMany(s *message.Message, msg slab.Ref, mark uint64) message.Outcome {
 	msg, route := b.p.Router.SendLogged(s.Group.Val, msg, mark)
 	if b.toGroup(route, msg) == 0 {
-		b.p.Router.Activity.Discount()
 		return message.Absent
 	}
 	return message.Routed

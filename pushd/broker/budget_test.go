@@ -268,7 +268,7 @@ func TestRefusedMessagesAreNotCountedAsPublished(t *testing.T) {
 			synctest.Wait()
 		}
 		flood.Wait()
-		refusals, _ := meter.Refusals()
+		refusals := meter.Refusals()
 		published, refused := b.Apps.At(1).Figures(0).Published, refusals[0].Total+refusals[0].Extra
 		if published != stored.Load() || published+refused != 30000 {
 			t.Errorf("%d of 30000 were stored, but %d count as published and %d as refused", stored.Load(), published, refused)

@@ -19,7 +19,6 @@ type Counts struct {
 	Probes   uint64 // test messages of the watchdog and of pushctl check
 	Lines    uint64 // of publish streams
 	BadLines uint64 // lines and bodies without a valid message
-	Unheard  uint64 // group messages and broadcasts without a recipient, on a node without peers
 	Dropped  [push.DropReasonCount]uint64
 
 	Waiting    int64   // requests that wait for a budget now
@@ -106,7 +105,6 @@ func (p *Broker) count(c *Counts) {
 	t.Probes += c.Probes
 	t.Lines += c.Lines
 	t.BadLines += c.BadLines
-	t.Unheard += c.Unheard
 	for i, n := range c.Dropped {
 		t.Dropped[i] += n
 	}

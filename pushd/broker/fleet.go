@@ -99,7 +99,7 @@ func (in *intake) forward(s *message.Message, user *message.Text) {
 		e.Bytes(fieldGroup, s.Group.Raw)
 	}
 	e.Uint(fieldMark, in.nextMark())
-	e.Uint(fieldPublished, in.stamp())
+	e.Uint(fieldPublished, in.stamp(s))
 	e.Bytes(fieldID, s.ID.Raw)
 	e.Bytes(fieldKey, s.Key.Raw)
 	e.Uint(fieldClass, uint64(s.Class))

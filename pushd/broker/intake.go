@@ -73,7 +73,7 @@ func (in *intake) toUser(s *message.Message, user *message.Text) {
 	if sent {
 		return
 	}
-	msg, dropped := in.encode(s, user, slab.AgeOf(in.upload))
+	msg, dropped := in.encode(s, user, slab.AgeOf(max(in.upload, s.Late)))
 	if dropped != push.DropNone {
 		return
 	}
@@ -93,7 +93,7 @@ func (in *intake) toMany(s *message.Message) {
 	if sent {
 		return
 	}
-	msg, dropped := in.encode(s, nil, slab.AgeOf(in.upload))
+	msg, dropped := in.encode(s, nil, slab.AgeOf(max(in.upload, s.Late)))
 	if dropped != push.DropNone {
 		return
 	}
@@ -109,7 +109,6 @@ func (in *intake) toMany(s *message.Message) {
 	if o == message.Routed { // each loop counts its receivers
 		in.record(s, nil, history.Accepted, push.DropNone)
 	} else {
-		in.tally.Unheard++
 		in.recordRouted(s, nil, o)
 	}
 }

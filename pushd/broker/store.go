@@ -52,7 +52,7 @@ func (b *batch) store(s *message.Message, user *message.Text) {
 		b.scratch = make([]byte, 0, 2*n)
 	}
 	b.scratch = s.AppendTail(b.scratch[:0], user)
-	w := store.Write{Group: user == nil, To: s.Group.Val, ID: s.ID.Val, Data: b.scratch, Stamp: b.stamp(), Ticket: b.receipt.ID()}
+	w := store.Write{Group: user == nil, To: s.Group.Val, ID: s.ID.Val, Data: b.scratch, Stamp: b.stamp(s), Ticket: b.receipt.ID()}
 	if user != nil {
 		w.To = user.Val
 		if t := b.p.trace.Load(); t != nil {

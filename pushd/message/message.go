@@ -30,6 +30,8 @@ type Message struct {
 	Class                push.Class
 	TTL                  time.Duration // 0 means no limit
 	AckTimeout           time.Duration // until the event unacked; 0 means no event
+	EventTime            time.Time     // when the event happened, by the publisher's clock; zero if it is not given
+	Late                 time.Duration // the part of the time since EventTime that counts as delay; Parse leaves it 0
 
 	breaks  bool   // Data has line breaks as white space
 	blank   string // a target field that was null or an empty array

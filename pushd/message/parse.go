@@ -109,11 +109,13 @@ func (m *Message) field(sc *scanner, raw []byte) error {
 		return m.duration(sc, "ttl", TTLMax, &m.TTL)
 	case "ack_timeout":
 		return m.duration(sc, "ack_timeout", AckTimeoutMax, &m.AckTimeout)
+	case "event_time":
+		return m.eventTime(sc)
 	}
 	if known, err := m.label(sc, name); known {
 		return err
 	}
-	return &Error{Code: "unknown_field", Message: fmt.Sprintf("unknown field %q; use user, users, group, groups, data, id, class, ttl, ack_timeout, key, event, from, except, retain", name)}
+	return &Error{Code: "unknown_field", Message: fmt.Sprintf("unknown field %q; use user, users, group, groups, data, id, class, ttl, ack_timeout, key, event, event_time, from, except, retain", name)}
 }
 
 // noteBlank records a target field that left the message without a target, and returns err.
@@ -242,6 +244,33 @@ func (m *Message) duration(sc *scanner, field string, most time.Duration, to *ti
 	}
 	if err != nil || *to < 0 || *to > most {
 		return BadField("%s %.40s is not valid: use a duration with a unit, such as \"30s\", or a number of seconds without quotes, at most %v", field, sc.b[start:sc.i], most)
+	}
+	return nil
+}
+
+// eventTime reads an RFC 3339 time, or milliseconds since 1970.
+func (m *Message) eventTime(sc *scanner) (err error) {
+	const millisMax = 1 << 53 // so that the conversion cannot overflow
+	m.EventTime = time.Time{}
+	c, start := sc.space(), sc.i
+	switch c {
+	case 'n':
+		return sc.literal("null")
+	case '"':
+		var raw []byte
+		if raw, err = sc.string(); err != nil {
+			return err
+		}
+		m.EventTime, err = time.Parse(time.RFC3339, view(m.text(raw).Val))
+	default:
+		var millis float64
+		if err = sc.number(); err == nil {
+			millis, err = strconv.ParseFloat(view(sc.b[start:sc.i]), 64)
+		}
+		m.EventTime = time.UnixMilli(int64(min(max(0, millis), millisMax)))
+	}
+	if err != nil {
+		return BadField(`event_time must be a time such as "2027-01-05T09:00:00.250Z", or a number of milliseconds since 1970`)
 	}
 	return nil
 }

@@ -222,6 +222,7 @@ func (n *Node) buildBroker() {
 	n.loops.Publisher = n.publish
 	n.api = api.New(n.publish)
 	n.api.OnRefusal = n.shared.Meters.Outcomes.Unsent
+	n.api.Outcomes = &n.shared.Meters.Outcomes
 	n.api.Node = n.cfg.NodeName
 	if n.fleet == nil {
 		return

@@ -16,7 +16,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/observe/conns"
 	"github.com/pushfleet/pushfleet/pushd/observe/recorder"
 	"github.com/pushfleet/pushfleet/pushd/observe/selfprobe"
-	"github.com/pushfleet/pushfleet/pushd/observe/tally"
 )
 
 // bundleTop is how many of the worst connections a bundle of the recorder names.
@@ -58,11 +57,11 @@ func (n *Node) buildChecker() {
 			return addr
 		}}
 	domains := selfprobe.Domains{Token: n.testToken, Certificates: n.items.Certificates.Get,
-		PusherKey: func() (string, bool) {
+		Dialect: func() (login selfprobe.DialectLogin) {
 			if apps := n.items.Pusher.Get(); len(apps) > 0 {
-				return apps[0].Key, n.cfg.Auth == config.AuthPusher
+				login = selfprobe.DialectLogin{Path: "/app/" + apps[0].Key, Query: "protocol=7", Greeting: "pusher:connection_established", Only: n.cfg.Auth == config.AuthPusher}
 			}
-			return "", false
+			return login
 		},
 		Names: func() (names []string) {
 			if n.cfg.Drill { // the names lead to the original fleet
@@ -78,7 +77,6 @@ func (n *Node) buildChecker() {
 		Expect: n.shared.Checks.Expect, Next: n.peers.Next, Stats: n.figures.LastStats, Paths: paths, Domains: domains,
 		CheckOwner: func(node string) bool { return n.fleet == nil || n.fleet.CheckOwner(node) },
 		Replicas:   func() map[string]string { return n.peers.Replicas(n.figures.LastStats()) },
-		Also:       func() { tally.BackEnds{Outcomes: &n.shared.Meters.Outcomes}.Silent(n.ports.Silent()) },
 		Listeners: func() []selfprobe.Listener {
 			if n.readiness() != nil {
 				return nil

@@ -21,7 +21,6 @@ import (
 func (n *Node) sample(ctx context.Context, s *figures.Sample) {
 	addStore := sampleStore(n.inbox)
 	s.HealthInput = healthInput(n.shared, n.bearers, s.At)
-	s.Acks = n.stored.Acks()
 	s.Isolated = n.member.Isolated()
 	n.loops.Gather(ctx, s)
 	s.Node, s.Version, s.State = n.cfg.NodeName, build.Version, n.drainer.Phase().String()
@@ -101,8 +100,7 @@ func healthInput(shared *conn.Shared, bearers *access.Book, now time.Time) pushd
 		TokenApps:   map[string]string{},
 		AppDrops:    map[string]map[string]uint64{},
 	}
-	in.APIRefusals, in.APIStrangers = shared.Meters.Traffic.Refusals()
-	in.GroupMessages = shared.Router.Activity.Reached()
+	in.APIRefusals = shared.Meters.Traffic.Refusals()
 	in.BroadcastRate = shared.Knobs.BroadcastRate.Get()
 	if bearers != nil {
 		in.ExpiringTokens = bearers.Expiring(now)

@@ -90,6 +90,9 @@ const HarmLogins = "logins"
 const (
 	HarmUnserved = "unserved"
 	HarmSilent   = "silent"
+	// HarmReported is a node's equal part of the users who report that they cannot connect. Nobody knows which node
+	// they were trying to reach.
+	HarmReported = "reported"
 )
 
 // UsedMax bounds the tokens of one Beat.

@@ -22,6 +22,8 @@ type Impact struct {
 	LockedOut int64 `json:"locked_out,omitempty"` // users who cannot get in or keep returning in vain; an estimate
 	Unwatched bool  `json:"unwatched,omitempty"`  // no node has tried a test login at a public URL for a minute
 
+	Reported map[string]int64 `json:"reported,omitempty"` // users whose clients report a failure, by stage
+
 	TestLogins map[string]bool `json:"test_logins,omitempty"` // whether the latest one has passed, by URL or domain
 }
 

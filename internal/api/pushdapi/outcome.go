@@ -22,22 +22,21 @@ const (
 	// These count only failures, so they have no success rate.
 	RequestInvalid = "invalid" // connections without a valid request, which mostly come from scanners
 	RequestBlocked = "blocked" // connections that an address list, a ban or a PROXY header kept out
-	RequestLoop    = "loop"    // short sessions of clients that keep reconnecting
 
 	// These have only a Series.
 	RequestClose       = "close"        // sessions that end without the client's wish
 	RequestResume      = "resume"       // gaps for clients that return
 	RequestStore       = "store"        // stored messages that are given up
-	RequestAck         = "ack"          // acknowledgements of stored messages
 	RequestUnacked     = "unacked"      // clients that leave stored messages unacknowledged
-	RequestAPIInvalid  = "api_invalid"  // see HealthInput.APIStrangers
-	RequestAPISilent   = "api_silent"   // open connections of back ends that answer no TCP keepalive probe
 	RequestSlowLogin   = "slow_login"   // logins that take over 2 s, or are abandoned
 	RequestSlowPublish = "slow_publish" // likewise, requests of back ends
 	RequestUnsent      = "unsent"       // messages that the server API refuses, by token and by the application of their receivers
 	RequestDelay       = "delay"        // clients that are written a message over 1 s after it was published
 	RequestLate        = "late"         // clients that do not read or answer in time
 	RequestIsolated    = "isolated"     // clients of a node that is cut off from its fleet
+	RequestUnverified  = "unverified"   // reports of clients for which nobody vouches, by stage; see ReportedToken for the others
+	RequestLatePublish = "late_publish" // messages that a back end publishes over 1 s after their event, by token
+	RequestClock       = "clock"        // messages whose event time suggests a wrong clock, by token
 	RequestTest        = "test"         // the nodes' own test messages and logins; see TestRoute
 )
 
@@ -90,14 +89,11 @@ type HealthInput struct {
 	OOMKills                       int64                        // recent crashes that came with an OOM kill on the machine
 	CrashInterval                  time.Duration                // the longest time between two of the recent crashes
 	APIMessages, APIRefusals       []TrafficRow                 // by token
-	APIStrangers                   []TrafficRow                 // refusals that scanners and queries also cause, which APIRefusals omits
 	Failures                       []Series                     // of clients, without Counts
 	Online                         map[string]Online            // by application, where "" is the node
 	Sampled                        []SampledUser                // at most 1,024 of each application
 	Attempts                       lockout.Report               // of the last seconds
 	Harms                          []keeperapi.Harm             // as of the last step of Series
-	GroupMessages                  uint64                       // that had a recipient on this node
-	Acks                           uint64                       // that the store has confirmed
 	TokenApps                      map[string]string            // the application of each token that is limited to one
 	ExpiringTokens                 []string                     // in use and near their end, each with its name and time
 	AppDrops                       map[string]map[string]uint64 // by application and reason
@@ -105,7 +101,6 @@ type HealthInput struct {
 	SilentOwner                    string                       // the node that confirms no test subscription of this node
 	UnreachableReplicas            []string                     // each with its address and the error; tested only while the store has a problem
 	ExhaustedQuota                 float64                      // the CPU quota in cores, while it throttles the process
-	Unheard                        uint64                       // group messages without a member, which Totals.Absent omits on a node without peers
 }
 
 // MemoryLimit is the memory of the machine or of a control group, whichever has the least left.

@@ -18,6 +18,7 @@ type Send struct {
 	Key   string          `json:"key,omitempty"`
 
 	AckTimeout Duration `json:"ack_timeout,omitempty"` // until the event unacked
+	EventTime  int64    `json:"event_time,omitempty"`  // when the event happened, in milliseconds since 1970
 
 	Groups []string `json:"groups,omitzero"` // an empty list is sent, and refused, so that it cannot mean everybody
 	Event  string   `json:"event,omitempty"`
@@ -84,6 +85,8 @@ type UserInfo struct {
 	// DroppedBy counts messages to the user that were dropped before they were
 	// routed to a connection, by reason, as long as the node remembers.
 	DroppedBy map[string]uint64 `json:"dropped_by,omitempty"`
+	// Report is the latest failure that the user's clients have reported to the node in the last 10 minutes.
+	Report *Report `json:"report,omitempty"`
 	// Elsewhere is the same of other nodes that know the user.
 	Elsewhere       []UserInfo `json:"elsewhere,omitempty"`
 	UnansweredNodes []string   `json:"unanswered_nodes,omitempty"` // of which nothing is known now

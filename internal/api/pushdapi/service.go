@@ -25,7 +25,8 @@ type Service struct {
 	Unserved int64         `json:"unserved,omitempty"` // the part of Users that is not served now; an estimate above 64
 	Totals   ServiceTotals `json:"totals,omitzero"`
 
-	Silent int64 `json:"silent,omitempty"` // the part of Users whose clients do not answer; from a sample
+	Silent    int64 `json:"silent,omitempty"`    // the part of Users whose clients do not answer; from a sample
+	Reporting int64 `json:"reporting,omitempty"` // the part of Users whose clients report their failures; likewise
 }
 
 // ServiceTotals are the counters of a Service, since the last start or upgrade.
@@ -98,6 +99,7 @@ func (s *Service) Add(o *Service) {
 	s.Users += o.Users
 	s.Unserved += o.Unserved
 	s.Silent += o.Silent
+	s.Reporting += o.Reporting
 	s.Totals.Add(&o.Totals)
 }
 
@@ -123,6 +125,7 @@ func FleetService(nodes []*Stats) (sum *Service) {
 	}
 	if sum != nil {
 		sum.Users = int64(math.Round(float64(sum.Users) * DistinctShare(online)))
+		sum.Reporting = int64(math.Round(float64(sum.Reporting) * DistinctShare(online)))
 		sum.Unserved = min(sum.Users, int64(math.Round(float64(sum.Unserved)*DistinctShare(unserved))))
 		sum.Silent = min(sum.Silent, sum.Users-sum.Unserved)
 	}
@@ -140,12 +143,12 @@ type Harm struct {
 
 // UnservedKinds returns the kinds of Harm, and then the other ways in which a connected user is not served. The Users of their series are the users who are in that state now.
 func UnservedKinds() []string {
-	return []string{RequestDeliver, RequestResume, RequestDelay, RequestLate, RequestSubscribe, RequestIsolated}
+	return []string{RequestDeliver, RequestResume, RequestDelay, RequestLate, RequestSubscribe, RequestIsolated, ReportedSubscribe, ReportedHandler}
 }
 
-// OutlastsConnection reports whether the users with a Harm are often between two connections, and count meanwhile.
+// OutlastsConnection reports whether unserved users count for some time after a failure, even between two connections.
 func (k SeriesKey) OutlastsConnection() bool {
-	return k.Kind == RequestResume || k.Kind == RequestDelay && k.Reason == DelayRepeated
+	return k.Kind == RequestResume || k.Kind == ReportedSubscribe || k.Kind == ReportedHandler || k.Kind == RequestDelay && k.Reason == DelayRepeated
 }
 
 // The reasons of RequestDelay, which say where messages have waited.
@@ -158,10 +161,11 @@ const (
 
 // Online is the number of connected users of one application on a node.
 type Online struct {
-	Users  int64
-	Silent int64
-	Logins uint64  // sessions other than polls, since the application last had no users
-	Sketch Numbers // see AddToSketch
+	Users     int64
+	Silent    int64
+	Reporting int64
+	Logins    uint64  // sessions other than polls, since the application last had no users
+	Sketch    Numbers // see AddToSketch
 }
 
 // UserState says how a connected user fares. A user with several connections has the highest of their states.

@@ -75,7 +75,7 @@ func (m measure) of(harms []keeperapi.Harm) keeperapi.Harm {
 // threshold is lower than that of an incident, because a rollout is tested only briefly, and undoing it wakes nobody.
 func (m measure) threshold() chance.Threshold {
 	switch m.kind {
-	case keeperapi.HarmUnserved:
+	case keeperapi.HarmUnserved, keeperapi.HarmReported:
 		return chance.Threshold{Excess: 0.025, Z: 3.5}
 	case keeperapi.HarmLogins:
 		return chance.Threshold{Excess: 0.15, Z: 3.5}
@@ -128,7 +128,9 @@ func countOnce(sum chance.Share, nodes []Node, changed bool) chance.Share {
 	return chance.Share{Part: part, Of: max(part, math.Round(sum.Of*pushdapi.DistinctShare(users)))}
 }
 
-func (c comparison) hasControl() bool { return c.unchanged.Of >= usersMin }
+func (c comparison) hasControl() bool {
+	return c.unchanged.Of >= usersMin && c.kind != keeperapi.HarmReported
+}
 
 func (c comparison) isHarmful() bool {
 	const victimsMin = 3
@@ -225,7 +227,7 @@ func (c comparison) describe(nodes []Node) (node, text string) {
 		}
 	}
 	subject := c.kind
-	if c.kind == keeperapi.HarmUnserved || c.kind == keeperapi.HarmSilent {
+	if c.kind == keeperapi.HarmUnserved || c.kind == keeperapi.HarmSilent || c.kind == keeperapi.HarmReported {
 		subject = "users"
 	}
 	if c.app != "" {

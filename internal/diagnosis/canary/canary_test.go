@@ -109,3 +109,14 @@ func TestPollerOnThreeNodesIsOneSample(t *testing.T) {
 		t.Errorf("got %q", v.Harm)
 	}
 }
+
+// A report reaches any node, so the unchanged nodes are no control.
+func TestReportsStopARolloutAlthoughAllNodesHaveThem(t *testing.T) {
+	now := []keeperapi.Harm{{Kind: keeperapi.HarmReported, Share: chance.Share{Part: 20, Of: 200}, Text: "report that they cannot connect"}}
+	if v := Judge([]Node{{Changed: true, Now: now}, {Now: now}}); !strings.HasPrefix(v.Harm, "20 of 200 users report") {
+		t.Errorf("got %+v", v)
+	}
+	if v := Judge([]Node{{Changed: true, Before: now, Now: now}}); v.Harm != "" {
+		t.Errorf("with reports from before the rollout: %+v", v)
+	}
+}

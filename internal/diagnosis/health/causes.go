@@ -16,11 +16,11 @@ type causal struct {
 
 // causals returns the problems that can explain others, the most fundamental first. The remaining problems are risks.
 func causals() []causal {
-	logins := []string{"connects_refused", "handshakes_failing", "requests_invalid", "attempts_failing", "clients_gone", "tests_failing", "listener_failing"}
+	logins := []string{"connects_refused", "handshakes_failing", "requests_invalid", "attempts_failing", "clients_gone", "client_connect", "tests_failing", "listener_failing"}
 	delays := []string{"delivery_slow", "clients_late", "dropping", "attempts_failing", "tests_failing", "publishes_refused", "failures_rising", "traffic_changed", "traffic_stopped"}
 	store := slices.Concat(delays, []string{pushdapi.ProblemStoreUnavailable, "store_degraded", "store_slow", "store_delays", "store_refusing", "store_not_forwarded"})
 	links := slices.Concat(store, []string{"clients_gone", "link_down", "link_slow", "link_delays", "logins_unconfirmed", "flooding"})
-	node := slices.Concat(logins, links, []string{"reconnect_loop", "loop_silent", "stalled", "cpu_short", "handshake_backlog", problemLoginsWaiting, "stream_behind"})
+	node := slices.Concat(logins, links, []string{"loop_silent", "stalled", "cpu_short", "handshake_backlog", problemLoginsWaiting, "stream_behind"})
 	host := slices.Concat(node, []string{"keeper_down", "no_leader", problemKeeperLost, "settings_differ", pushdapi.ProblemIsolated})
 	keepers := []string{"keeper_down", problemKeeperLost, "knob_drift"}
 	webhooks := []string{"webhooks_lost", "commands_refused"}
@@ -29,7 +29,7 @@ func causals() []causal {
 		{pushdapi.ProblemNameTaken, node}, {pushdapi.ProblemConfigMissing, node}, {pushdapi.ProblemCannotJoin, node}, {pushdapi.ProblemIsolated, host},
 		{"cpu_throttled", host}, {"memory_low", node}, {"descriptors_low", node}, {"connections_full", logins}, {"message_memory_low", delays},
 		{"certificate_expired", logins}, {pushdapi.ProblemCertificateName, logins}, {"token_keys_failing", logins},
-		{pushdapi.ProblemNATSUnreachable, links}, {"link_down", links}, {"packet_loss", slices.Concat(logins, delays, []string{"reconnect_loop"})}, {"listener_failing", logins},
+		{pushdapi.ProblemNATSUnreachable, links}, {"link_down", links}, {"packet_loss", slices.Concat(logins, delays)}, {"listener_failing", logins},
 		{pushdapi.ProblemSecondStore, store}, {"store_disk_failed", store}, {pushdapi.ProblemStoreUnavailable, store}, {"store_full", delays}, {pushdapi.ProblemStoreReplaced, delays},
 		{"loop_silent", node}, {"stalled", node}, {problemLoginsWaiting, append(slices.Clip(logins), "handshake_backlog")}, {"handshake_backlog", logins}, {"link_slow", links}, {"link_delays", delays}, {"logins_unconfirmed", delays},
 		{"store_slow", store}, {"store_delays", delays}, {"store_refusing", delays}, {"store_degraded", delays}, {"stream_behind", delays}, {"cpu_short", delays},

@@ -158,13 +158,13 @@ func (entry *Impact) explain(findings []Finding) {
 	}
 }
 
-// explains ranks an effect by how much it says about the cause. A node's own refusal comes before the tests that fail
+// explains ranks an effect by how much it says about the cause. A node's refusal or a client's report comes before the tests that fail
 // because of it. Late or silent clients and failing tests come before the delays and drops that follow from them.
 func explains(i *pushdapi.Incident) int {
 	switch {
 	case !i.Symptom:
 		return 3
-	case i.Code == "connects_refused":
+	case i.Code == "connects_refused" || i.Code == "client_connect":
 		return 2
 	case i.Code == "clients_late" || i.Code == "clients_gone" || i.Code == "tests_failing" || i.Code == "handshakes_failing":
 		return 1

@@ -1,6 +1,7 @@
 package impact
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -9,12 +10,11 @@ import (
 
 // adviceFor says what to look at when requests are refused with an error code. The text continues a message.
 func adviceFor(request, reason string) string {
-	if request == pushdapi.RequestLoop {
-		request = pushdapi.RequestClose
-	}
 	text := advice[request+" "+reason]
-	if text == "" && request != pushdapi.RequestClose {
-		text = advice[reason]
+	if effectOf(request).stated {
+		text = cmp.Or(text, advice[request])
+	} else if request != pushdapi.RequestClose {
+		text = cmp.Or(text, advice[reason])
 	}
 	if text == "" {
 		return ""
@@ -31,6 +31,9 @@ func isSymptom(reason string) bool {
 func explain(request, reason, detail string) string {
 	if detail == "" {
 		return adviceFor(request, reason)
+	}
+	if effectOf(request).stated {
+		return "; " + detail + adviceFor(request, reason)
 	}
 	quote := fmt.Sprintf("; the latest error is %.200q", detail)
 	if reason == "claims" || request == pushdapi.RequestPublish || request == pushdapi.RequestCommand {
@@ -70,7 +73,6 @@ var advice = map[string]string{
 	"missing_field":             invalidCommands,
 	"unknown_type":              invalidCommands,
 	"binary":                    invalidCommands,
-	"close gone":                "the other side ends them without a close frame: check whether a proxy keeps reloading or restarting, its timeouts, and whether one release of the clients crashes (pushctl closed --group-by client)",
 	"close kicked":              "a back end or an operator keeps disconnecting users: check the callers of the kick API",
 	"close heartbeat":           "clients do not answer pings in time: check the heartbeat.* knobs, the network and the latest release of the clients",
 	"close expired":             "tokens expire on open connections: check their lifetime, and that clients renew them",
@@ -95,7 +97,6 @@ var advice = map[string]string{
 	"tls left":                  "clients give up during the handshake: check the certificate, the MTU and the tls.* knobs",
 	"api_tls refused":           "back ends reject the certificate of the API listener: check their CA file",
 	"api_tls left":              "back ends give up during the handshake: check their CA file, and the MTU",
-	"api_silent timeout":        "a back end no longer answers on its open connections: check its host, and the network and firewall between it and the nodes",
 	"cors cross_origin":         "the page's origin is not allowed: add it to --cors-allow-origins",
 	"proxy":                     "check the PROXY settings of the load balancer, and proxy_trusted",
 	"invalid handshake_timeout": "requests do not arrive in time: check the network, the proxy and handshake.timeout",
@@ -120,9 +121,14 @@ var advice = map[string]string{
 	"resume poll":               "group messages or broadcasts are published between two long polls: let the clients resume their groups with ?subscribe=GROUP@GPOS",
 	"test login":                "look at DNS, the load balancer and the certificate",
 	"test connect":              "check the firewall",
-	"unreached absent":          "the messages go to users or groups that are not connected; compare the names that the back end sends with those of the clients",
-	"unreached unreachable":     "a node that may have recipients does not respond",
-	"unreached duplicate":       "the messages are dropped as duplicates; check the message IDs that the back end sends",
+	"client_token":              "check the service that issues the tokens",
+	"client_connect":            "check DNS, the firewall, the load balancer and the certificate",
+	"client_connect csp":        "the page's Content-Security-Policy forbids the gateway: add its https: and wss: addresses to connect-src",
+	"client_subscribe":          "check the service that issues the subscription tokens",
+	"client_handler":            "compare the latest messages with what that release of the clients expects",
+	"unverified":                "to count these users, set reportUrl in the clients, and forward the reports with the user's name",
+	"late_publish":              "the delay begins before the gateway: check the back end's queue and workers",
+	"clock":                     "check its clock and the unit of event_time; a back end that is always equally late looks the same",
 	"publish store":             "the store does not take the messages: check pushctl store",
 }
 

@@ -159,16 +159,14 @@ func TestSituationsWithoutEvidenceOfHarmRaiseNoIncident(t *testing.T) {
 			}
 		})
 	}
-	for _, name := range []string{"steady", "broadcast", "phones-sleep", "two-bad-clients", "scanner", "forged-tokens", "campaign", "drain"} {
+	for _, name := range []string{"steady", "broadcast", "phones-sleep", "two-bad-clients", "scanner", "forged-tokens", "campaign", "drain", "users-leave", "load-test-ends"} {
 		f(name, "")
 	}
 	// The nodes cannot tell these outages from the harmless situations below.
-	f("balancer-refuses", "connections_falling")
+	f("balancer-refuses", "")
 	f("wrong-names", "compare the names")
 	f("repeated-ids", "duplicates")
 	f("lull", "traffic_stopped")
-	f("users-leave", "connections_falling")
-	f("load-test-ends", "connections_falling")
 }
 
 func TestOutageOfSixHoursStaysUntilItEnds(t *testing.T) {
@@ -336,40 +334,6 @@ func TestNodeThatAloneRefusesLoginsIsNamed(t *testing.T) {
 	if !strings.Contains(got, "settings of gw-2") {
 		t.Errorf("got %q", got)
 	}
-}
-
-func TestBackEndThatIsCutOffFromOneNode(t *testing.T) {
-	f := func(name string, end ...uint32) {
-		t.Run(name, func(t *testing.T) {
-			r := newReplay()
-			run := func(n int, silent uint32, messages ...uint32) string {
-				var readings []Reading
-				for i, count := range messages {
-					node := fmt.Sprint("gw-", i+1)
-					counts := map[key]uint32{{Kind: kindConnections}: 20, {Kind: kindEntry, Part: node}: count, {Kind: pushdapi.RequestPublish, Part: "backend"}: count}
-					if i == 1 {
-						counts[key{Kind: pushdapi.RequestAPISilent, Reason: "timeout"}] = silent
-					}
-					reading := steps(1, counts)[0][0]
-					reading.Node = node
-					readings = append(readings, reading)
-				}
-				got := r.run(slices.Repeat(recording{readings}, n))
-				return describe(slices.Concat(got.Incidents, got.Notices))
-			}
-			run(30, 0, 25, 25, 25)
-			run(3, 0, 25, 0, 25)
-			run(1, 2, 25, 0, 25)
-			if got := run(2, 0, 25, 0, 25); !strings.HasPrefix(got, " traffic_stopped: messages published through gw-2") {
-				t.Fatalf("got %q, want a notice", got)
-			}
-			if got := run(6, 0, end...); got != "" {
-				t.Errorf("got %q at the end", got)
-			}
-		})
-	}
-	f("the path works again", 25, 25, 25)
-	f("the back end avoids the node", 37, 0, 38)
 }
 
 // The back end keeps sending to the users who have left.

@@ -8,11 +8,10 @@ import (
 
 // The codes of incidents and notices that are used outside the table of effects.
 const (
-	codeClientsBlocked     = "clients_blocked"
-	codeClientsGone        = "clients_gone"
-	codeTrafficChanged     = "traffic_changed"
-	codeTrafficStopped     = "traffic_stopped"
-	codeConnectionsFalling = "connections_falling"
+	codeClientsBlocked = "clients_blocked"
+	codeClientsGone    = "clients_gone"
+	codeTrafficChanged = "traffic_changed"
+	codeTrafficStopped = "traffic_stopped"
 )
 
 // CriticalShare is the share of an application's users or messages from which an incident is critical.
@@ -33,9 +32,11 @@ type effect struct {
 	sudden      bool // one burst does lasting harm
 	chronic     bool // many fleets always have it, so only a rise counts
 	symptom     bool // see pushdapi.Incident
+	stated      bool // the clients or the back end have said so, and the detail of the series is a sentence
+	unproven    bool // it raises only a notice
 }
 
-// effectOf returns nil for a kind of failure that only explains a notice.
+// effectOf returns nil for a kind that has no incident of its own.
 func effectOf(kind string) *effect {
 	const connect, publish, top, closed = pushdapi.RequestConnect, pushdapi.RequestPublish, "pushctl top refusals", "pushctl closed -f"
 	switch kind {
@@ -55,8 +56,6 @@ func effectOf(kind string) *effect {
 		return &effect{code: "subscribes_refused", text: "cannot subscribe", counted: "subscriptions are refused", next: "pushctl top --by lost", shareMin: 0.05, sudden: true}
 	case pushdapi.RequestCommand:
 		return &effect{code: "commands_refused", text: "cannot send messages or commands", counted: "commands are refused", next: "pushctl timeline", shareMin: 0.05}
-	case pushdapi.RequestLoop:
-		return &effect{code: "reconnect_loop", text: "keep reconnecting", counted: "connections close within seconds", next: closed, shareMin: 0.2}
 	case pushdapi.RequestClose:
 		return &effect{code: "failures_rising", text: "are disconnected", counted: "connections are closed", next: closed, shareMin: 0.05}
 	case pushdapi.RequestResume:
@@ -74,6 +73,21 @@ func effectOf(kind string) *effect {
 	case pushdapi.RequestLate:
 		return &effect{code: "clients_late", text: "read over 1 s late", counted: "clients are over 1 s behind", next: "pushctl top --group-by client", shareMin: 0.1, symptom: true}
 
+	case pushdapi.ReportedToken:
+		return &effect{code: kind, text: "get no token", counted: "clients report failures at the stage token", shareMin: 0.05, beforeLogin: true, stated: true}
+	case pushdapi.ReportedConnect:
+		return &effect{code: kind, text: "cannot reach the gateway", counted: "clients report failures at the stage connect", next: "pushctl check URL", shareMin: 0.05, beforeLogin: true, stated: true, symptom: true}
+	case pushdapi.ReportedSubscribe:
+		return &effect{code: kind, text: "get no subscription token", counted: "clients report failures at the stage subscribe", shareMin: 0.05, sudden: true, stated: true}
+	case pushdapi.ReportedHandler:
+		return &effect{code: kind, text: "fail to handle their messages", counted: "clients report failures at the stage handler", next: "pushctl top --group-by client", shareMin: 0.05, sudden: true, stated: true}
+	case pushdapi.RequestUnverified:
+		return &effect{code: "clients_unverified", text: "may be unserved", counted: "no token or back end vouches for their reports", shareMin: 0.05, sudden: true, stated: true, unproven: true}
+
+	case pushdapi.RequestLatePublish:
+		return &effect{code: "backend_late", requests: "messages", of: publish, text: "are published late", counted: "the back end is behind its events", next: "pushctl top tokens", shareMin: 0.05, stated: true}
+	case pushdapi.RequestClock:
+		return &effect{code: "backend_clock", requests: "messages", of: publish, text: "have a doubtful event time", counted: "the back end's clock seems wrong", shareMin: 0.05, stated: true, unproven: true}
 	case publish:
 		return &effect{code: "publishes_refused", requests: "messages", of: publish, text: "are refused", counted: "the server API refuses requests", next: top, shareMin: 0.05}
 	case pushdapi.RequestAPITLS:
@@ -98,13 +112,19 @@ func isState(kind string) bool { return slices.Contains(pushdapi.UnservedKinds()
 // isAmbiguous reports whether served clients have a failure just as often. A site that opens an EventSource on each
 // page ends many short sessions without a close frame.
 func isAmbiguous(k key) bool {
-	return k.Kind == pushdapi.RequestLoop || k.Kind == pushdapi.RequestClose && k.Reason == "gone"
+	return k.Kind == pushdapi.RequestClose && k.Reason == "gone"
+}
+
+// isListed reports whether the users with a failure count only once they have stayed out; see package lockout. Every
+// client fails for a moment when it changes its network.
+func isListed(kind string) bool {
+	return kind == pushdapi.ReportedToken || kind == pushdapi.ReportedConnect
 }
 
 // routine reports whether every client has a failure with this reason now and then, as when its token expires or it
 // enters a tunnel. Such a failure hurts only users who keep having it.
 func routine(k key) bool {
-	return k.Kind != pushdapi.RequestLoop && (k.Reason == "gone" || k.Reason == "expired" || k.Reason == "heartbeat")
+	return k.Reason == "gone" || k.Reason == "expired" || k.Reason == "heartbeat"
 }
 
 // unknownToken is traffic.UnknownToken.

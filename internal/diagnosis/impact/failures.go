@@ -66,7 +66,7 @@ func victims(failures []*series) float64 {
 	var listed float64
 	for _, s := range failures {
 		listed += s.listed
-		if !routine(s.key) || s.counts.last(quietSteps).sum() >= max(requestsMin, routineRepeats*pushdapi.SketchCount(s.users)) {
+		if !routine(s.key) && !isListed(s.Kind) || routine(s.key) && s.counts.last(quietSteps).sum() >= max(requestsMin, routineRepeats*pushdapi.SketchCount(s.users)) {
 			recent = pushdapi.AddToSketch(recent, s.users...)
 		}
 	}
@@ -77,7 +77,7 @@ func victims(failures []*series) float64 {
 // users who have none, unless it can occur before a client has named its application.
 func (a *assessment) population(e *effect, id key) key {
 	own := key{Kind: kindUsers, App: id.App}
-	if id.App == "" && (e.beforeLogin && id.Kind != pushdapi.RequestConnect || max(a.usualOf(own), a.of(own).now()) < usersMin) {
+	if id.App == "" && (e.beforeLogin && id.Kind != pushdapi.RequestConnect && !e.stated || e.unproven || max(a.usualOf(own), a.of(own).now()) < usersMin) {
 		return key{Kind: kindConnections}
 	}
 	return own
@@ -121,7 +121,7 @@ func (a *assessment) assessFailures() {
 		}
 	}
 	for _, s := range a.sorted() {
-		if s.Reason != "" && effectOf(s.Kind) != nil {
+		if s.Reason != "" && effectOf(s.Kind) != nil && !isAmbiguous(s.key) {
 			id := key{Kind: s.Kind, App: s.App, Part: s.Part}
 			groups[id] = append(groups[id], s)
 		}
@@ -141,9 +141,7 @@ func (a *assessment) assessFailure(id key, e *effect, failures []*series) {
 	var risen []*series
 	steps := 0
 	for _, s := range failures {
-		if n := a.stepsOf(s, e, open != nil); n > 0 && isAmbiguous(s.key) {
-			a.noticeLoop(e, s, n)
-		} else if n > 0 {
+		if n := a.stepsOf(s, e, open != nil); n > 0 {
 			risen, steps = append(risen, s), max(steps, n)
 		}
 	}
@@ -154,6 +152,12 @@ func (a *assessment) assessFailure(id key, e *effect, failures []*series) {
 	h := a.measure(e, risen, steps)
 	if !isHarmful(e, h, open != nil) {
 		a.noticeUntested(id, risen)
+		return
+	}
+	if e.unproven {
+		notice := entry{ID: id, Incident: pushdapi.Incident{Code: e.code, App: id.App, Since: a.ago(steps)}}
+		describeFailure(&notice, e, h, risen, steps)
+		a.notices = append(a.notices, notice.Incident)
 		return
 	}
 	if open == nil {
@@ -179,9 +183,9 @@ func (a *assessment) stepsOf(s *series, e *effect, isOpen bool) int {
 	switch {
 	case hasLevel(s.key):
 		return rise(s.counts, a.usualOf(s.key), lasting)
-	case isState(s.Kind) && s.listed >= max(1, pushdapi.SketchCount(s.users)/2): // these users have failed several times
+	case isListed(s.Kind) && s.listed > 0, isState(s.Kind) && s.listed >= max(1, pushdapi.SketchCount(s.users)/2): // these users have failed several times
 		return max(lastingSteps, span(s.counts, 0, false))
-	case isState(s.Kind) && len(s.users) == 0:
+	case isListed(s.Kind), isState(s.Kind) && len(s.users) == 0:
 		return 0
 	case lasting && e.requests != "": // a trickle of failures must not make one burst look lasting
 		return span(s.counts, s.counts.last(recentSteps).mean()/4, true)
@@ -206,7 +210,7 @@ func isHarmful(e *effect, h harm, isOpen bool) bool {
 // contrast points at the nodes themselves if only they refuse logins.
 func (a *assessment) contrast(open *entry, e *effect) string {
 	logins := a.series[key{Kind: pushdapi.RequestConnect, App: open.App}]
-	if !e.beforeLogin || logins == nil || len(logins.nodes) == 0 || len(open.Nodes) == 0 {
+	if !e.beforeLogin || e.stated || logins == nil || len(logins.nodes) == 0 || len(open.Nodes) == 0 {
 		return ""
 	}
 	if slices.ContainsFunc(open.Nodes, func(node string) bool { return slices.Contains(logins.nodes, node) }) {
@@ -248,15 +252,6 @@ func (a *assessment) countProofs(open *entry, e *effect) {
 	open.Proven += successes.now()
 }
 
-// noticeLoop reports that many clients keep reconnecting.
-func (a *assessment) noticeLoop(e *effect, s *series, steps int) {
-	if h := a.measure(e, []*series{s}, steps); s.Kind == pushdapi.RequestLoop && h.exceeds(e.shareMin) {
-		loop := entry{Incident: pushdapi.Incident{Code: e.code, App: s.App, Since: a.ago(steps)}}
-		describeFailure(&loop, e, h, []*series{s}, steps)
-		a.notices = append(a.notices, loop.Incident)
-	}
-}
-
 func describeFailure(open *entry, e *effect, h harm, risen []*series, steps int) {
 	open.Share, open.Users, open.Next, open.Nodes = min(1, h.share), 0, e.next, nil
 	if e.requests == "" {
@@ -289,7 +284,12 @@ func describeFailure(open *entry, e *effect, h harm, risen []*series, steps int)
 		from = ", last from " + top.source
 	}
 	rate := perSecond(top.counts.last(steps).mean())
-	if isState(top.Kind) && top.counts.last(quietSteps).sum() == 0 {
+	if isListed(top.Kind) {
+		open.Nodes = nil // the nodes that take the reports are not at fault
+	} else if top.Kind == pushdapi.RequestUnverified {
+		open.Message += " at the stage " + top.Part
+	}
+	if (isState(top.Kind) || isListed(top.Kind)) && top.counts.last(quietSteps).sum() == 0 {
 		rate = "no new failures, but these users have not been served since"
 	}
 	open.Evidence = fmt.Sprintf("%s with the reason %q (%s%s)%s", e.counted, top.Reason, rate, from, explain(top.Kind, top.Reason, top.detail))

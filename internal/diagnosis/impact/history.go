@@ -24,13 +24,10 @@ const (
 	kindEntry       = "entry"               // messages published through a node
 	kindPublished   = "published"
 	kindDelivered   = "delivered"
-	kindGroup       = "group" // group messages and broadcasts that found a recipient
 	kindStored      = "stored"
-	kindCheck       = "check"     // messages of pushctl check and of the watchdog
-	kindLeave       = "leave"     // connections that the client has closed on purpose
-	kindUnreached   = "unreached" // messages without a connected recipient
-	kindLost        = "lost"      // messages that were dropped before a connection's queue
-	kindDiscard     = "discard"   // messages that a retention limit has deleted
+	kindLeave       = "leave"   // connections that the client has closed on purpose
+	kindLost        = "lost"    // messages that were dropped before a connection's queue
+	kindDiscard     = "discard" // messages that a retention limit has deleted
 
 	// kindUsers exists only in a window, where kindConnections also counts users. Its row without an application is
 	// no total.
@@ -109,9 +106,7 @@ func totals(s *pushdapi.Stats) []pushdapi.Series {
 	var all []pushdapi.Series
 	add := func(k key, total uint64) { all = append(all, pushdapi.Series{SeriesKey: k, Total: total}) }
 	add(key{Kind: kindConnections}, uint64(max(0, s.Connections.Total-s.Connections.Handshaking)))
-	for _, transport := range []string{"ws", "sse", "stream", "poll"} {
-		add(key{Kind: kindConnections, Part: transport}, uint64(max(0, s.Connections.ByProto[transport])))
-	}
+	add(key{Kind: kindConnections, Part: "ws"}, uint64(max(0, s.Connections.ByProto["ws"])))
 	for app, online := range s.Online {
 		all = append(all, pushdapi.Series{SeriesKey: key{Kind: kindOnline, App: app}, Total: uint64(online.Users), Users: online.Sketch})
 		add(key{Kind: kindLogin, App: app}, online.Logins)
@@ -123,13 +118,8 @@ func totals(s *pushdapi.Stats) []pushdapi.Series {
 	}
 	add(key{Kind: kindPublished}, published)
 	add(key{Kind: kindDelivered}, growth(s.Totals.Delivered, s.CheckDelivered))
-	add(key{Kind: kindCheck}, s.CheckPublished)
-	add(key{Kind: kindGroup}, s.GroupMessages)
 	add(key{Kind: kindLeave}, s.ClosedBy["client"])
-	add(key{Kind: pushdapi.RequestAck}, s.Acks)
-	add(key{Kind: kindUnreached, Reason: "absent"}, s.Totals.Absent+s.Unheard)
-	add(key{Kind: kindUnreached, Reason: "duplicate"}, s.DroppedBy["duplicate"])
-	for _, reason := range []string{"unreachable", "link_full", "inbox_full", "memory"} {
+	for _, reason := range []string{"link_full", "inbox_full", "memory"} {
 		add(key{Kind: kindLost, Reason: reason}, s.DroppedBy[reason])
 	}
 	add(key{Kind: kindDiscard, Reason: "retain.bytes_max"}, s.Totals.RetainedEvicted)
@@ -161,9 +151,6 @@ func apiTotals(s *pushdapi.Stats) (all []pushdapi.Series) {
 	}
 	for _, r := range s.APIRefusals {
 		add(pushdapi.RequestPublish, s.TokenApps[r.Name], r)
-	}
-	for _, r := range s.APIStrangers {
-		add(pushdapi.RequestAPIInvalid, "", r)
 	}
 	return all
 }

@@ -36,11 +36,21 @@ func (a *assessment) listUsers(before lockout.List, readings []Reading) lockout.
 
 func (a *assessment) refusedClients(app string) (clients float64) {
 	for k, s := range a.series {
-		if k.App == app && k.Kind == pushdapi.RequestConnect {
+		if k.App == app && (k.Kind == pushdapi.RequestConnect || isListed(k.Kind)) {
 			clients += pushdapi.SketchCount(s.users)
 		}
 	}
 	return clients
+}
+
+// reported counts the users whose clients report a failure, by stage.
+func (a *assessment) reported() map[string]int64 {
+	users := map[string]int64{}
+	for _, stage := range pushdapi.ReportStages() {
+		failures := slices.DeleteFunc(a.sorted(), func(s *series) bool { return s.Kind != pushdapi.ReportedKind(stage) })
+		users[stage] = int64(victims(failures))
+	}
+	return users
 }
 
 // hiddenVictims estimates the users whose requests are too large to name them. Behind a proxy, they also share an

@@ -126,14 +126,6 @@ func TestLoginsPauseAfterACrowdHasLeft(t *testing.T) {
 	}
 }
 
-func TestNoticeDoesNotBlameAFewExpiredTokens(t *testing.T) {
-	r, expired := newReplay(), key{Kind: pushdapi.RequestConnect, Reason: "expired"}
-	r.expect(t, 30, none, nodeWith("gw-1", 600, 600))
-	if got := r.expect(t, 5, none, nodeWith("gw-1", 300, 300).with(expired, 2, 10)).Notices; len(got) != 1 || got[0].Evidence != "" {
-		t.Errorf("got %q", describe(got))
-	}
-}
-
 func TestFleetWithoutATestLoginIsUnwatched(t *testing.T) {
 	r, base := newReplay(), nodeWith("gw-1", 60, 60).with(key{Kind: pushdapi.RequestTest, Part: pushdapi.TestRoute}, 1, 0)
 	if !r.expect(t, windowSteps, none, base).Unwatched {

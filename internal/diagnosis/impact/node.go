@@ -26,7 +26,7 @@ func hurtUsers(failures []pushdapi.Series, online pushdapi.Online) keeperapi.Har
 		}
 		intended := failure.Kind == pushdapi.RequestBlocked || failure.Reason == "kicked"
 		served := isAmbiguous(failure.SeriesKey) || failure.Kind == pushdapi.RequestUnacked
-		if e == nil || e.requests != "" || intended || served || routine(failure.SeriesKey) {
+		if e == nil || e.requests != "" || intended || served || e.unproven || isListed(failure.Kind) || routine(failure.SeriesKey) {
 			continue
 		}
 		h.Victims = pushdapi.AddToSketch(h.Victims, failure.Users...)
@@ -80,7 +80,7 @@ func harmsOf(s *pushdapi.Stats) []keeperapi.Harm {
 		}
 		e := effectOf(one.Kind)
 		switch {
-		case one.Reason == "" || one.Kind == pushdapi.RequestTest:
+		case one.Reason == "" || one.Kind == pushdapi.RequestTest || e != nil && e.stated && e.requests != "":
 		case e != nil && (e.symptom || e.requests != "") && a.stepsOf(one, e, false) == 0:
 		case e != nil && e.requests != "":
 			if h := a.measure(e, []*series{one}, quietSteps); h.enough && h.share > requests[e.requests].Ratio() {
@@ -100,6 +100,10 @@ func harmsOf(s *pushdapi.Stats) []keeperapi.Harm {
 			h = keeperapi.Harm{Kind: h.Kind, App: app, Share: h.Share, Text: h.Text}
 		}
 		all = append(all, h)
+	}
+	if i := s.Impact; i != nil && i.Reported[pushdapi.StageToken]+i.Reported[pushdapi.StageConnect] > 0 {
+		part := float64(i.Reported[pushdapi.StageToken]+i.Reported[pushdapi.StageConnect]) / float64(max(1, i.Nodes))
+		all = append(all, keeperapi.Harm{Kind: keeperapi.HarmReported, Share: chance.Share{Part: part, Of: part + float64(everyone.Users)}, Text: "report that they cannot connect"})
 	}
 	logins.Of = logins.Part + a.successes(kindLogin, "", "").last(recentSteps).sum()
 	return slices.AppendSeq(append(all, logins), maps.Values(requests))

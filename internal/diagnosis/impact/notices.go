@@ -1,17 +1,15 @@
 package impact
 
 import (
-	"fmt"
 	"maps"
 	"math"
 	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
-// A fall of the traffic may be an outage or the end of a busy hour. The nodes cannot tell which, so it is a notice.
+// A fall of the traffic may be an outage or the end of a busy hour. It is a notice only if it points at a back end.
 
 const (
 	stoppedShare = 0.25 // of the usual count, below which a part of the traffic has stopped
@@ -51,8 +49,7 @@ func (a *assessment) remaining(k key) float64 {
 	return a.of(k).last(lastingSteps).mean() / max(a.usualOf(k), countMin)
 }
 
-// takenOver reports whether other series of the kind have gained the traffic, as when a token is replaced, or a load
-// balancer avoids a node.
+// takenOver reports whether other series of the kind have gained the traffic, as when a token is replaced.
 func (a *assessment) takenOver(k key) bool {
 	enough := func(gain, usual float64) bool { return gain > max(a.usualOf(k)/2, 3*math.Sqrt(usual)) }
 	var gains, usuals float64
@@ -85,64 +82,16 @@ func (a *assessment) noticeFalls() {
 }
 
 func (a *assessment) noticeFall(k key) {
-	notice := func(code, subject, next string, clues ...string) {
-		from, to := perSecond(a.usualOf(k)), perSecond(a.of(k).last(lastingSteps).mean())
-		if isLevel(k) {
-			from = units.Count(int64(a.usualOf(k) + 0.5))
-			to = units.Count(int64(a.of(k).now()))
-		}
-		a.notices = append(a.notices, pushdapi.Incident{Code: code, App: k.App, Since: a.usual[k].Fell, Next: next,
-			Message: subject + " fell from " + from + " to " + to, Evidence: a.clue(k, clues)})
-	}
-	logins := []string{pushdapi.RequestConnect, pushdapi.RequestTLS, pushdapi.RequestBlocked, pushdapi.RequestInvalid}
-	backEnds := []string{pushdapi.RequestPublish, pushdapi.RequestAPITLS, pushdapi.RequestAPISilent, pushdapi.RequestAPIInvalid}
-	clientsStay := a.falls[key{Kind: kindConnections}] == 0
+	notice := pushdapi.Incident{App: k.App, Since: a.usual[k].Fell}
+	fell := " fell from " + perSecond(a.usualOf(k)) + " to " + perSecond(a.of(k).last(lastingSteps).mean())
 	switch {
-	case k.Kind == kindUsers:
-		notice(codeConnectionsFalling, "connections", "pushctl closed", logins...)
-	case k.Kind == kindDelivered && clientsStay && a.remaining(k) < 0.8*a.remaining(key{Kind: kindPublished, App: k.App}):
-		notice(codeTrafficChanged, "messages are still published, but deliveries", "pushctl top groups", kindUnreached)
-	case a.remaining(k) > stoppedShare:
-	case k.Kind == kindLogin:
-		notice(codeTrafficStopped, "logins", "pushctl check URL", logins...)
-	case k.Kind == pushdapi.RequestPublish && !a.takenOver(k):
-		notice(codeTrafficStopped, effectOf(k.Kind).subject(k.Kind, k.Part), "pushctl top tokens", backEnds...)
-	case k.Kind == kindEntry && len(a.taking) > 1 && !a.takenOver(k) && a.clue(k, backEnds) != "":
-		notice(codeTrafficStopped, "messages published through "+k.Part, "pushctl top tokens", backEnds...)
-	case !clientsStay:
-	case k.Kind == kindGroup:
-		notice(codeTrafficChanged, "group messages that reach a client", "pushctl top groups", kindUnreached)
-	case k.Kind == pushdapi.RequestAck && a.remaining(key{Kind: kindStored}) > 1-CriticalShare:
-		notice(codeTrafficStopped, "messages are still stored, but acknowledgements", "pushctl inbox")
-	case k.Kind == pushdapi.RequestCommand:
-		notice(codeTrafficStopped, "commands and messages of clients", "pushctl top --group-by client")
-	case k.Kind == kindConnections && k.Part != "":
-		notice(codeConnectionsFalling, "connections over the transport "+k.Part, "pushctl check URL")
+	case k.Kind == kindDelivered && a.falls[key{Kind: kindConnections}] == 0 && a.remaining(k) < (1-fallShare)*a.remaining(key{Kind: kindPublished, App: k.App}):
+		notice.Code, notice.Message, notice.Next = codeTrafficChanged, "messages are still published, but deliveries"+fell, "pushctl top groups"
+		notice.Evidence = "compare the names that the back end sends with those of the clients, and check that its message IDs are not duplicates"
+	case k.Kind == pushdapi.RequestPublish && a.remaining(k) <= stoppedShare && !a.takenOver(k):
+		notice.Code, notice.Message, notice.Next = codeTrafficStopped, effectOf(k.Kind).subject(k.Kind, k.Part)+fell, "pushctl top tokens"
+	default:
+		return
 	}
-}
-
-// clue describes the failure of some kinds that best explains a fall, or returns "".
-func (a *assessment) clue(fallen key, kinds []string) (text string) {
-	var most float64
-	for _, s := range a.sorted() {
-		expected := a.usualOf(s.key) * windowSteps
-		excess := s.counts.sum() - expected - 3*math.Sqrt(expected)
-		if s.Reason != "" && (s.App == "" || s.App == fallen.App) && slices.Contains(kinds, s.Kind) && excess > most && (hasLevel(s.key) || a.accountsFor(s, fallen)) {
-			most = excess
-			text = fmt.Sprintf("failures with the reason %q rose at that time%s", s.Reason, explain(s.Kind, s.Reason, s.detail))
-		}
-	}
-	return text
-}
-
-// accountsFor reports whether a failure has hit at least half of the users or requests that a fall lacks.
-func (a *assessment) accountsFor(failure *series, fallen key) bool {
-	lacking := a.usualOf(fallen) * (1 - a.remaining(fallen))
-	if !isLevel(fallen) {
-		lacking *= lastingSteps
-	}
-	if len(failure.users) == 0 && !routine(failure.key) {
-		return 2*failure.counts.sum() >= lacking
-	}
-	return 2*victims([]*series{failure}) >= max(lacking, 2*usersMin)
+	a.notices = append(a.notices, notice)
 }

@@ -2,7 +2,7 @@
 // its counts. State.Next adds up the last minute of all nodes.
 //
 // A failure that hurts a fixed share of the users opens an incident, and never becomes usual. So do logins that stop,
-// and a cohort whose users fall silent; see package cohort. Any other change of the traffic is only a notice.
+// and a cohort whose users fall silent; see package cohort. Evidence that anybody could forge is only a notice.
 //
 // An incident ends with evidence of recovery, and the levels that it
 // concerns are not learned while it lasts. An acknowledged incident stays listed, but is no problem unless it grows.
@@ -39,9 +39,10 @@ type State struct {
 	Notices []pushdapi.Incident `json:"notices,omitempty"`
 	Cohorts cohort.State        `json:"cohorts,omitzero"`
 
-	Lockouts   lockout.List    `json:"lockouts,omitempty"`
-	Unwatched  bool            `json:"unwatched,omitempty"`   // see pushdapi.Impact
-	TestLogins map[string]bool `json:"test_logins,omitempty"` // likewise
+	Lockouts   lockout.List     `json:"lockouts,omitempty"`
+	Unwatched  bool             `json:"unwatched,omitempty"`   // see pushdapi.Impact
+	TestLogins map[string]bool  `json:"test_logins,omitempty"` // likewise
+	Reported   map[string]int64 `json:"reported,omitempty"`    // likewise
 }
 
 // entry is an open incident.
@@ -100,7 +101,7 @@ func (s *State) Next(now time.Time, by string, readings []Reading, complete bool
 	a.learn()
 
 	next := &State{Format: Format, Round: s.Round + 1, At: now, By: by, Nodes: len(readings), Usual: a.levels(), Notices: a.notices, Cohorts: a.cohorts,
-		Lockouts: lockouts, TestLogins: a.testLogins()}
+		Lockouts: lockouts, TestLogins: a.testLogins(), Reported: a.reported()}
 	next.Unwatched = len(next.TestLogins) == 0 && a.known == windowSteps
 	for _, e := range a.open {
 		a.describeMissing(e)
@@ -118,7 +119,7 @@ func (s *State) Impact() *pushdapi.Impact {
 		return nil
 	}
 	impact := &pushdapi.Impact{At: s.At, By: s.By, Nodes: s.Nodes, Notices: s.Notices, UsualSilent: s.Cohorts.Usual().Silent,
-		LockedOut: s.lockedOut(), Unwatched: s.Unwatched, TestLogins: s.TestLogins}
+		LockedOut: s.lockedOut(), Unwatched: s.Unwatched, TestLogins: s.TestLogins, Reported: s.Reported}
 	for i := range s.Open {
 		switch e := &s.Open[i]; {
 		case !e.Acknowledged:

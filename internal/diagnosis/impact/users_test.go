@@ -130,20 +130,19 @@ func TestMissingUsersBecomeUsualADayAfterTheAcknowledgement(t *testing.T) {
 
 // The groups had a tenth of the messages, and two thirds of the deliveries.
 func TestRenamedGroupsAndASilentBackEndAreNotices(t *testing.T) {
-	traffic := func(published, delivered, absent uint32) node {
-		return nodeWith("gw-1", 40, 40).with(key{Kind: kindPublished}, published, 0).with(key{Kind: kindDelivered}, delivered, 0).
-			with(key{Kind: kindUnreached, Reason: "absent"}, absent, 0)
+	traffic := func(published, delivered uint32) node {
+		return nodeWith("gw-1", 40, 40).with(key{Kind: kindPublished}, published, 0).with(key{Kind: kindDelivered}, delivered, 0)
 	}
 	for _, absent := range []uint32{0, 30} {
 		r := newReplay()
-		r.expect(t, 10, none, traffic(165+absent, 450, absent))
-		if got := describe(r.expect(t, 5, none, traffic(165+absent, 150, absent+15)).Notices); !strings.Contains(got, "compare the names") {
+		r.expect(t, 10, none, traffic(165+absent, 450))
+		if got := describe(r.expect(t, 5, none, traffic(165+absent, 150)).Notices); !strings.Contains(got, "compare the names") {
 			t.Errorf("got the notices %q", got)
 		}
 
 		r = newReplay()
-		r.expect(t, 10, none, traffic(165+absent, 450, absent))
-		if got := r.expect(t, 5, none, traffic(150+absent, 150, absent)); len(got.Notices) != 1 {
+		r.expect(t, 10, none, traffic(165+absent, 450))
+		if got := r.expect(t, 5, none, traffic(150+absent, 150)); len(got.Notices) != 1 {
 			t.Errorf("got the notices %+v", got.Notices)
 		}
 	}
@@ -191,23 +190,10 @@ func TestGuardCountsTheReceiversOfRefusedMessages(t *testing.T) {
 	s := &pushdapi.Stats{}
 	s.Online = map[string]pushdapi.Online{"": {Users: 24}}
 	s.Failures = []pushdapi.Series{{SeriesKey: key{Kind: pushdapi.RequestUnsent, Reason: "refused"}, Users: sketchOf(6)},
-		{SeriesKey: key{Kind: pushdapi.RequestLoop, Reason: "gone"}, Users: sketchOf(12)}, // these and the next have lost nothing
+		{SeriesKey: key{Kind: pushdapi.RequestClose, Reason: "gone"}, Users: sketchOf(12)}, // these and the next have lost nothing
 		{SeriesKey: key{Kind: pushdapi.RequestUnacked, Reason: "timeout"}, Users: sketchOf(12)}}
 	if got := UnservedShare(s); got != 0.25 {
 		t.Errorf("got %v, want 6 of 24 users", got)
-	}
-}
-
-func TestUsersWhoGaveUpAfterARefusalAreExplainedByIt(t *testing.T) {
-	serving := func(users uint32) node {
-		return nodeWith("gw-1", users, users).with(key{Kind: kindPublished}, 100, 0).with(key{Kind: kindDelivered}, 5*users/2, 0)
-	}
-	r := newReplay()
-	r.expect(t, 30, none, serving(40))
-	r.expect(t, 1, ``, serving(20).with(key{Kind: pushdapi.RequestConnect, Reason: "signature"}, 20, 20))
-	got := r.expect(t, 4, none, serving(20))
-	if evidence := describe(got.Notices); !strings.Contains(evidence, `"signature"`) {
-		t.Errorf("the likely cause is %q", evidence)
 	}
 }
 
@@ -219,27 +205,13 @@ func TestSomeClientsStopAcknowledging(t *testing.T) {
 	r.expect(t, 12, none, base.with(unacked, 2, 4))
 }
 
-func TestStoppedLoginsAndGroupMessagesAreNoticedWithin30Seconds(t *testing.T) {
-	for kind, want := range map[string]string{kindLogin: "logins fell", kindGroup: "group messages that reach a client fell"} {
-		r, base := newReplay(), nodeWith("gw-1", 600, 600)
-		for i := range uint32(30) {
-			r.expect(t, 1, none, base.with(key{Kind: kind}, 4+i%5, 0))
-		}
-		if got := describe(r.expect(t, 5, none, base).Notices); !strings.Contains(got, want) {
-			t.Errorf("got the notices %q, want %q", got, want)
-		}
-	}
-}
-
-func TestUsersWhoClickThroughPagesAreANotice(t *testing.T) {
+func TestUsersWhoLeaveOrClickThroughPagesRaiseNoNotice(t *testing.T) {
 	r, base := newReplay(), nodeWith("gw-1", 60, 60)
-	r.expect(t, 20, none, base)
-	clicking := base.with(key{Kind: pushdapi.RequestLoop, Reason: "gone"}, 50, 50).with(key{Kind: pushdapi.RequestClose, Reason: "gone"}, 50, 50)
-	if got := describe(r.expect(t, 6, none, clicking).Notices); !strings.Contains(got, "reconnect_loop") {
-		t.Errorf("got the notices %q", got)
-	}
-	if got := r.expect(t, 120, none, clicking).Notices; got != nil {
-		t.Errorf("after ten minutes: %s", describe(got))
+	r.expect(t, 20, none, base.with(key{Kind: kindLogin}, 2, 0))
+	for _, then := range []node{base, base.with(key{Kind: pushdapi.RequestClose, Reason: "gone"}, 50, 50), nodeWith("gw-1", 20, 20)} {
+		if got := r.expect(t, 6, none, then).Notices; got != nil {
+			t.Errorf("got the notices %q", describe(got))
+		}
 	}
 }
 

@@ -45,7 +45,7 @@ func (a *assessment) connected(app string) float64 {
 // hasLevel reports whether a series has a usual level. A failure that leaves users unserved has none.
 func hasLevel(k key) bool {
 	e := effectOf(k.Kind)
-	return k.Reason == "" || e == nil || e.chronic || isAmbiguous(k)
+	return k.Reason == "" || e != nil && e.chronic
 }
 
 func (a *assessment) set(k key, count float64) {
@@ -109,7 +109,7 @@ func (a *assessment) learn() {
 			if s.counts.now() > 0 {
 				a.set(s.key, 1)
 			}
-		case s.Kind != kindCheck && s.Kind != kindLeave && a.known >= recentSteps:
+		case s.Kind != kindLeave && a.known >= recentSteps:
 			a.learnSuccess(s.key, s.counts.last(a.known))
 		}
 	}
@@ -136,21 +136,16 @@ func (a *assessment) learnSuccess(k key, c counts) {
 	}
 }
 
-// learnBackground follows the counts that every fleet has, such as messages to offline users and their expiry.
+// learnBackground follows the chronic failures, such as the expiry of messages to offline users.
 func (a *assessment) learnBackground(s *series) {
-	e, usual := effectOf(s.Kind), a.usualOf(s.key)
-	chronic := e != nil && e.chronic
+	usual := a.usualOf(s.key)
 	earlier := s.counts[:windowSteps-recentSteps].mean() // before a rise could have been found
-	recent := s.counts.last(recentSteps).mean()
 	switch {
-	case a.covered == 0:
-	case chronic && a.young:
+	case a.covered > 0 && a.young:
 		a.set(s.key, max(usual, s.counts.last(a.covered).mean()))
 	case a.covered < windowSteps:
-	case chronic && earlier < usual:
+	case earlier < usual:
 		a.set(s.key, towards(usual, earlier, forgetTime))
-	case !chronic && recent < usual/4 && usual >= requestsMin: // the cause is gone, and its return is news
-		a.set(s.key, recent)
 	default:
 		a.set(s.key, towards(usual, earlier, learnTime))
 	}

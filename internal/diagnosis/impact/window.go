@@ -175,10 +175,10 @@ func (w *window) at(k key) *series {
 
 func (w *window) add(node string, one *pushdapi.Series) {
 	k := one.SeriesKey
-	// A node that does not answer may have had no recipient, so this reason only explains a notice. Real losses show as
-	// the clients' gaps. Nodes of all releases report the series as lost.
+	// A node that does not answer may have had no recipient. Real losses show as the clients' gaps. Only nodes of 0.8.0
+	// report this series.
 	if k.Kind == kindLost && k.Reason == "unreachable" {
-		k.Kind = kindUnreached
+		return
 	}
 	sum := w.at(k)
 	before := sum.counts.last(recentSteps).sum()

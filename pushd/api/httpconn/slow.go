@@ -20,7 +20,6 @@ const (
 	uploadMax   = time.Second
 	queueingMax = 250 * time.Millisecond // delayed acknowledgements add up to 200 ms to a round trip
 	responseMax = 2500 * time.Millisecond
-	silentMax   = 64 // connections that one call of Silent examines
 )
 
 // timing is what a connection knows about the delays of its direct requests.
@@ -89,25 +88,6 @@ func (c *conn) slow(reason string, requests int) {
 			report(c.socket.RemoteAddr(), reason)
 		}
 	}
-}
-
-// Silent returns the peers of some idle connections that no longer acknowledge anything, not even the kernel's
-// keepalive probes. A back end that merely has nothing to send does acknowledge them.
-func (p *Server) Silent() (peers []net.Addr) {
-	var idle []net.Conn
-	p.each(func(c *conn) {
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		if len(idle) < silentMax && c.waits && c.served { // served does not change during a wait
-			idle = append(idle, c.socket)
-		}
-	})
-	for _, socket := range idle {
-		if info := tcpInfo(socket); info != nil && (info.Probes > 0 || info.Retransmits > 2) {
-			peers = append(peers, socket.RemoteAddr())
-		}
-	}
-	return peers
 }
 
 // backlog returns the bytes that were received and not consumed, including those in the socket.

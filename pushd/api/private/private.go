@@ -101,14 +101,6 @@ func (p *Servers) ListenUnix(path string, s *http.Server) (err error) {
 	return nil
 }
 
-// Silent is httpconn.Server.Silent for all listeners.
-func (p *Servers) Silent() (peers []net.Addr) {
-	for _, s := range p.open {
-		peers = append(peers, s.callers.Silent()...)
-	}
-	return peers
-}
-
 // Close shuts all servers down. Each gives its running requests a second, unless ctx ends earlier.
 func (p *Servers) Close(ctx context.Context) {
 	for _, s := range p.open {

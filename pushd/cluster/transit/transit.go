@@ -18,6 +18,9 @@ import (
 const (
 	timeBits = 36
 	timeMask = 1<<timeBits - 1
+
+	// beforeEntry is the lowest bit of the time. It says that the message was already late when it reached the fleet.
+	beforeEntry = 1
 )
 
 func clockID(node, epoch string) uint64 {
@@ -26,7 +29,7 @@ func clockID(node, epoch string) uint64 {
 	return 1 + h.Sum64()%(1<<(64-timeBits)-1)
 }
 
-// Meter stamps messages and tells their age. It is safe for concurrent use. Stamp, Own and Arrived accept a nil Meter.
+// Meter stamps messages and tells their age. It is safe for concurrent use. Stamp, StampEvent, Own and Arrived accept a nil Meter.
 type Meter struct {
 	id    uint64
 	clock func() int64
@@ -73,7 +76,16 @@ func (m *Meter) Stamp(at int64) uint64 {
 	if m == nil {
 		return 0
 	}
-	return m.id<<timeBits | uint64(at/1e3)&timeMask
+	return m.id<<timeBits | uint64(at/1e3)&timeMask&^beforeEntry
+}
+
+// StampEvent is Stamp for a message whose event happened some time before its publish.
+func (m *Meter) StampEvent(at int64, late time.Duration) uint64 {
+	stamp := m.Stamp(at - int64(late))
+	if m != nil && late >= lateFrom/2 {
+		stamp |= beforeEntry
+	}
+	return stamp
 }
 
 // Now returns the stamp for this moment.
@@ -110,8 +122,12 @@ func (m *Meter) Arrived(w Way, now int64) time.Duration {
 		return 0
 	}
 	age, entry := m.age(w.Published, now)
-	if age >= lateFrom {
-		m.noteDelay(w, age, entry, now)
+	inFleet := age
+	if w.Published&beforeEntry != 0 { // no node is to blame for the time until it was sent
+		inFleet, _ = m.age(w.Sent, now)
+	}
+	if inFleet >= lateFrom {
+		m.noteDelay(w, inFleet, entry, now)
 	}
 	return age
 }

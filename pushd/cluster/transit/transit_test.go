@@ -148,3 +148,18 @@ func FuzzReceive(f *testing.F) {
 		}
 	})
 }
+
+func TestLateEventAgesAMessageButBlamesNoNode(t *testing.T) {
+	f := newTestFleet("a", "b")
+	f.ask("b", "a", ms, ms)
+	a := f.nodes["a"]
+	w := Way{Published: a.StampEvent(a.clock(), 5*time.Second), Sent: a.Now(), Routed: a.Now()}
+	if age := f.arrive("b", w).Round(ms); age != 5*time.Second || f.nodes["b"].Delay() != nil {
+		t.Errorf("the age is %v, with the delay %+v", age, f.nodes["b"].Delay())
+	}
+	f.now += 200 * ms
+	f.arrive("b", w)
+	if d := f.nodes["b"].Delay(); d == nil || d.Stage != pushdapi.StageLink || d.Seconds > 0.21 {
+		t.Errorf("after a slow link: %+v", d)
+	}
+}

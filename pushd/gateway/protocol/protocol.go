@@ -50,6 +50,7 @@ const (
 	CmdPing    = "ping"
 	CmdPublish = "publish"
 	CmdHistory = "history"
+	CmdReport  = "report"
 )
 
 // Command is one client message. Ref and Data are parts of the message's bytes: copy them to keep them.
@@ -63,7 +64,7 @@ type Command struct {
 	Seq    uint32          // ack
 	Pos    string          // ack, in place of Seq
 	After  uint64          // history: a position in the store, or 0
-	Data   json.RawMessage // up, publish; any JSON
+	Data   json.RawMessage // up, publish: any JSON; report: the whole command
 
 	Members bool   // bind: the client wants the member list
 	Last    bool   // bind: the client wants the last value, or word that there is none

@@ -24,7 +24,6 @@ type Activity struct {
 	inFleet bool
 	secret  keyed.Key
 	total   atomic.Uint64           // the number of the last fan-out
-	other   atomic.Uint64           // see Discount
 	buckets [buckets]bucket         // the first is for broadcasts
 	queued  [][buckets]atomic.Int32 // by loop: the fan-outs that are waiting in its queue
 	watches watches
@@ -103,15 +102,6 @@ func (a *Activity) record(group []byte, key uint32, number uint64) {
 	if w, _ := a.watches.find(group); w != nil {
 		w.note(now, number)
 	}
-}
-
-// Discount notes that a fan-out had no recipient, or was not a published message.
-func (a *Activity) Discount() { a.other.Add(1) }
-
-// Reached counts the fan-outs that were not discounted. Only its growth is meaningful.
-func (a *Activity) Reached() uint64 {
-	other := a.other.Load()
-	return max(a.total.Load(), other) - other
 }
 
 // Settled returns the number of the last fan-out. ok is false if a loop has yet to take a broadcast, or a

@@ -29,7 +29,6 @@ func (g *Groups) SendLogged(name []byte, msg slab.Ref, mark uint64) (slab.Ref, R
 func (g *Groups) Send(name []byte) Route {
 	g.mu.RLock() // A joining connection either is in the route, or sees the activity.
 	defer g.mu.RUnlock()
-	g.Activity.Discount()
 	return g.send(name)
 }
 

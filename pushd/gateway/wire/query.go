@@ -53,6 +53,7 @@ func readQuery(r *Request, raw string) *HTTPError {
 		r.Last = newest(pos, r.Last)
 	}
 	r.Client = clientOfQuery(q)
+	r.Reports = q.Get("reports") == "1"
 	r.Guest = q.Get("guest") == "1"
 	r.NoTries = q.Get("tries") == "0"
 	r.LostOnly = q.Get("gaps") == "lost"

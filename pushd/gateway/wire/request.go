@@ -21,7 +21,7 @@ const (
 
 // Request is what a client asks for when it connects.
 type Request struct {
-	Proto  push.Proto // ProtoNone only when Preflight is set
+	Proto  push.Proto // ProtoNone only when Preflight or IsReport is set
 	Users  []string   // ?user=, each once, in the order given; at most NamesMax
 	Groups []string   // ?group=, likewise
 	Token  string     // from Authorization, ?token= or a subprotocol, in this order
@@ -54,6 +54,11 @@ type Request struct {
 
 	// RefusedPath is the path of a well-formed request that is not a valid request of a client, and otherwise empty.
 	RefusedPath string
+
+	// IsReport says that the request only carries Report, the input of ParseReport.
+	IsReport bool
+	Report   []byte
+	Reports  bool // ?reports=1: the client reports its failures
 
 	Dispatch bool         // it only asks where to connect
 	Region   string       // ?region=, for that
@@ -115,6 +120,12 @@ func ParseRequest(b []byte, routes ...Route) (r *Request, n int, err error) {
 	h, e := parseHead(head, room[:0])
 	if e != nil {
 		return nil, n, e
+	}
+	if isReport(&h) {
+		if r = readReport(&h, body); r == nil {
+			return nil, 0, nil
+		}
+		return r, n + len(r.Report), nil
 	}
 	r, e = readRequest(&h, routes)
 	if e != nil {

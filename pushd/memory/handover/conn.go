@@ -78,6 +78,7 @@ const (
 	FlagCheckUser                       // the client is pushctl check
 	FlagBackEnd                         // its last request was for the API
 	FlagAllPositions                    // the client has sent ?gpos=
+	FlagReports                         // the client reports its failures
 )
 
 // Refusal is a subscription that a connection was refused.

@@ -1,6 +1,8 @@
 package outcome
 
 import (
+	"time"
+
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/diagnosis/lockout"
 	"github.com/pushfleet/pushfleet/internal/security/redact"
@@ -11,6 +13,9 @@ type failure struct {
 	total uint64
 	users [3]pushdapi.Numbers // a sketch for each period, the current one first
 	last  Client
+
+	reports []pushdapi.Report // the latest ones, if clients report the failure
+	age     time.Duration     // of the latest event, if the failure concerns event times
 }
 
 // Failed counts a failure that is not part of a success rate.
@@ -41,7 +46,7 @@ func (m *Meter) Tested(path, reason, detail string) {
 	m.fail(pushdapi.SeriesKey{Kind: pushdapi.RequestTest, Part: path, Reason: reason}, Client{Detail: detail}, hashes{})
 }
 
-func (m *Meter) fail(k pushdapi.SeriesKey, c Client, h hashes) {
+func (m *Meter) fail(k pushdapi.SeriesKey, c Client, h hashes) *failure {
 	if m.failures == nil {
 		m.failures = map[pushdapi.SeriesKey]*failure{}
 	}
@@ -54,17 +59,34 @@ func (m *Meter) fail(k pushdapi.SeriesKey, c Client, h hashes) {
 	f.last = Client{Addr: c.Addr, Origin: c.Origin, Detail: c.Detail}
 	if hash, isUser := m.identify(k, c, h); isUser {
 		f.users[0] = pushdapi.AddToSketch(f.users[0], hash)
-		if k.Kind == pushdapi.RequestConnect && c.User != "" {
+		if locksOut(k.Kind) && c.User != "" {
 			m.attempts.Add(k.App, lockout.Attempt{User: h.name, Source: hash, Kind: k.Kind, Reason: k.Reason})
 		}
 	}
+	return f
+}
+
+// locksOut reports whether a user with a kind of failure stays unserved until the next login.
+func locksOut(kind string) bool {
+	return kind == pushdapi.RequestConnect || kind == pushdapi.ReportedToken || kind == pushdapi.ReportedConnect
+}
+
+// detail describes the latest failures.
+func (f *failure) detail() string {
+	switch {
+	case f.reports != nil:
+		return describeReports(f.reports)
+	case f.age != 0:
+		return describeAge(f.age)
+	}
+	return f.last.Detail
 }
 
 // Failures returns the total of each reason, in no particular order.
 func (m *Meter) Failures() (all []pushdapi.Series) {
 	m.mu.Lock()
 	for k, f := range m.failures {
-		s := pushdapi.Series{SeriesKey: k, Total: f.total, Source: f.last.source(), Detail: f.last.Detail}
+		s := pushdapi.Series{SeriesKey: k, Total: f.total, Source: f.last.source(), Detail: f.detail()}
 		for _, users := range f.users {
 			s.Users = pushdapi.AddToSketch(s.Users, users...)
 		}

@@ -23,12 +23,14 @@ type Meter struct {
 	mu      sync.Mutex
 	rows    map[key]*row
 	rotated time.Duration
-	periods uint32 // that have ended
-	short   shortSessions
+	periods uint32        // that have ended
+	now     time.Duration // of the latest Sample
 
 	failures map[pushdapi.SeriesKey]*failure
 	admitted *logins
 	attempts lockout.Log
+	reports  *lastReports
+	lags     map[string]lag // by token
 }
 
 type key struct{ request, app string }
@@ -102,7 +104,7 @@ func (m *Meter) Refused(request, app, reason string, c Client) {
 func (m *Meter) Sample(now time.Duration) (all []pushdapi.Outcome) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.short.age(now)
+	m.now = now
 	if now-m.rotated >= periodLength {
 		m.rotated = now
 		m.periods++

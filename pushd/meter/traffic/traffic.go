@@ -172,18 +172,17 @@ func (m *Meter) rank(of string, name []byte, now uint32, n int) {
 	r.add(maphash.Bytes(m.seed, name), name, now, n)
 }
 
-// Refusals separates the refusals that show a fault of a back end from those that scanners cause without a token,
-// and from queries for something that does not exist.
-func (m *Meter) Refusals() (backEnds, strangers []pushdapi.TrafficRow) {
+// Refusals returns the refusals that show a fault of a back end. It leaves out those that scanners cause without a
+// token, and queries for something that does not exist.
+func (m *Meter) Refusals() (backEnds []pushdapi.TrafficRow) {
 	for _, r := range m.Rows(pushdapi.TrafficRefusals) {
 		r.Detail = redact.Message(r.Detail)
-		if r.Name == NoToken && (r.Code == "token" || r.Code == "method") || r.Code == "not_found" {
-			strangers = append(strangers, r)
-		} else {
+		isStranger := r.Name == NoToken && (r.Code == "token" || r.Code == "method") || r.Code == "not_found"
+		if !isStranger {
 			backEnds = append(backEnds, r)
 		}
 	}
-	return backEnds, strangers
+	return backEnds
 }
 
 // Rows returns the rows of one of pushdapi.TrafficKinds, in no particular order.

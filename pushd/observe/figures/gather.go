@@ -145,7 +145,6 @@ func (l *Loops) total(s *Sample, t *stats.Totals, c *broker.Counts) {
 	s.StreamBusyPercent = 100 * c.StreamBusy
 	s.DedupShortSeconds = c.ShortWindow.Seconds()
 	s.CheckPublished, s.CheckDelivered = c.Probes, l.Shared.Meters.CheckDelivered.Load()
-	s.Unheard = c.Unheard
 	s.DroppedBy, s.ClosedBy = t.DroppedBy(), t.ClosedBy()
 	s.Queued.Messages, s.Queued.Bytes = t.Queued, t.QueuedBytes
 	published, dropped := l.Publisher.Rates()

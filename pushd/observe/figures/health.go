@@ -49,6 +49,12 @@ func incidents(p *prom.Page, impact *pushdapi.Impact) {
 	if !impact.At.IsZero() {
 		p.Sample("pushd_locked_out_users", float64(impact.LockedOut))
 	}
+	p.Family("pushd_reported_users", "gauge", "Users in the whole fleet whose clients report a failure at the stage. A token or a back end vouches for each.")
+	for _, stage := range pushdapi.ReportStages() {
+		if !impact.At.IsZero() {
+			p.Sample(prom.Series("pushd_reported_users", "stage", stage), float64(impact.Reported[stage]))
+		}
+	}
 }
 
 // fleetWide are the values that alerts compare between nodes. A node without peers has none.

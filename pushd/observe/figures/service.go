@@ -122,6 +122,7 @@ func (m *serviceMeter) fill(s *Sample, sum *serviceSum, node *conn.Shared, now u
 		one := m.rates[app].update(now, totals)
 		one.Users = online[app].Users
 		one.Silent = online[app].Silent
+		one.Reporting = online[app].Reporting
 		one.Unserved = min(one.Users-one.Silent, int64(math.Round(pushdapi.SketchCount(unserved[name(app)]))))
 		s.Service.Add(one)
 		users := online[app].Online
@@ -162,7 +163,7 @@ func measure() []Figure {
 		total("owed", "pushd_owed_total", "", "Messages that were due to clients, whether or not they arrived.", func(s *Sample) uint64 { return serviceOf(s).Totals.Owed }),
 		total("timely", "pushd_timely_total", "", "Owed messages that were delivered within 1 s of their publish.", func(s *Sample) uint64 { return serviceOf(s).Totals.Timely }),
 		total("lost", "pushd_lost_total", "", "Owed messages that were dropped, reported as a gap, or sent to a group that the client was refused.", func(s *Sample) uint64 { return serviceOf(s).Totals.Lost() }),
-		level("users.unserved", "pushd_unserved_users", "", "Connected users who lose messages, get them late or lack a subscription now.", func(s *Sample) int64 { return serviceOf(s).Unserved }),
+		level("users.unserved", "pushd_unserved_users", "", "Connected users who lose messages, get them late, lack a subscription or report a failing handler now.", func(s *Sample) int64 { return serviceOf(s).Unserved }),
 	}
 	states := []Figure{
 		level("", "pushd_served_users", "", "Connected users who are neither unserved nor silent.", func(s *Sample) int64 { return serviceOf(s).Served() }),

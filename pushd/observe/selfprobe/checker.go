@@ -50,8 +50,6 @@ type CheckerConfig struct {
 	Replicas   func() map[string]string                  // the addresses to test, by node; none while the store works
 	Paths      Paths
 	Domains    Domains
-	// Also is called after each check of this node, for tests that need nothing of the Checker.
-	Also func()
 }
 
 // Checker fetches test messages through the client listeners of the next node, and through those of its own node that
@@ -87,7 +85,7 @@ func (c *Checker) Run(stop <-chan struct{}) {
 	running.Go(func() { c.repeat(ctx, c.c.Next, c.checkOwner, c.askForProblems) })
 	running.Go(func() { c.repeat(ctx, c.self, c.check, c.checkReplicas) })
 	running.Go(func() { c.repeat(ctx, c.self, c.checkPaths) })
-	running.Go(func() { c.repeat(ctx, c.self, c.checkDomains, func(context.Context, Target) { c.c.Also() }) })
+	running.Go(func() { c.repeat(ctx, c.self, c.checkDomains) })
 	<-stop
 	cancel()
 	running.Wait()

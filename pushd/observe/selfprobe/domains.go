@@ -29,10 +29,17 @@ type Domains struct {
 	Token func() string
 	// Certificates returns those that this node serves to clients.
 	Certificates func() []tls.Certificate
-	// PusherKey returns the key of a Pusher application, or "". only says that the node admits no other clients.
-	PusherKey func() (key string, only bool)
+	// Dialect says how the clients of the node's other protocol log in. It returns the zero value if there is none.
+	Dialect func() DialectLogin
 	// Dial connects to host:443. It is nil except in tests.
 	Dial func(ctx context.Context, network, addr string) (net.Conn, error)
+}
+
+// DialectLogin describes a login in a protocol.Dialect.
+type DialectLogin struct {
+	Path, Query string
+	Greeting    string // is part of the first frame after a success
+	Only        bool   // the node admits no other clients
 }
 
 // checkDomains logs in as a user would, through DNS, the load balancer and TLS.
@@ -79,7 +86,7 @@ func (c *Checker) logIn(ctx context.Context, name, token string) error {
 	return err
 }
 
-// logInAsClients follows a dispatch address, and uses the Pusher protocol at a site that serves no other.
+// logInAsClients follows a dispatch address, and uses the dialect at a site that serves no other.
 func (c *Checker) logInAsClients(ctx context.Context, text, token string) error {
 	address, err := pushdapi.PublicURL(text)
 	if err != nil {
@@ -89,18 +96,18 @@ func (c *Checker) logInAsClients(ctx context.Context, text, token string) error 
 	if strings.HasSuffix(text, wire.PathDispatch) {
 		return c.logInByDispatch(ctx, address, token)
 	}
-	key, onlyPusher := c.c.Domains.PusherKey()
-	if key == "" || !onlyPusher {
+	dialect := c.c.Domains.Dialect()
+	if !dialect.Only {
 		_, err = c.firstFrame(ctx, address, "ws", token)
-		if status, refused := errors.AsType[*client.StatusError](err); key == "" || !refused || status.Code != http.StatusNotFound {
+		if status, refused := errors.AsType[*client.StatusError](err); dialect.Path == "" || !refused || status.Code != http.StatusNotFound {
 			return err
 		}
 	}
-	address = withPath(address, "/app/"+key)
-	address.RawQuery = "protocol=7"
+	address = withPath(address, dialect.Path)
+	address.RawQuery = dialect.Query
 	frame, err := c.firstFrame(ctx, address, "ws", token)
-	if err == nil && !bytes.Contains(frame, []byte("pusher:connection_established")) {
-		return fmt.Errorf("the first Pusher event is %.200s", frame)
+	if err == nil && !bytes.Contains(frame, []byte(dialect.Greeting)) {
+		return fmt.Errorf("the first frame is %.200s", frame)
 	}
 	return err
 }

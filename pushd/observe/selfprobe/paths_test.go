@@ -74,7 +74,7 @@ func TestLoginThroughADomain(t *testing.T) {
 		t.Helper()
 		c, got := checkerOf("a", netip.AddrPort{}, nil), ""
 		c.c.Paths.Report = func(path, reason, detail string) { got = path + " " + reason + ": " + detail }
-		c.c.Domains = Domains{PusherKey: noPusher, Names: func() []string { return []string{domain} }, Token: func() string { return "token" }, Certificates: func() []tls.Certificate { return own },
+		c.c.Domains = Domains{Dialect: noDialect, Names: func() []string { return []string{domain} }, Token: func() string { return "token" }, Certificates: func() []tls.Certificate { return own },
 			Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 				return new(net.Dialer).DialContext(ctx, network, server.Listener.Addr().String())
 			}}
@@ -92,7 +92,7 @@ func TestEveryPublicURLIsTested(t *testing.T) {
 	names := []string{"a.test", "b.test", "c.test", "d.test", "e.test", "f.test"}
 	c, reported := checkerOf("a", netip.AddrPort{}, nil), make(chan string, len(names))
 	c.c.Paths.Report = func(path, _, _ string) { reported <- path }
-	c.c.Domains = Domains{PusherKey: noPusher, Names: func() []string { return names }, Token: func() string { return "token" },
+	c.c.Domains = Domains{Dialect: noDialect, Names: func() []string { return names }, Token: func() string { return "token" },
 		Dial: func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }}
 	c.checkDomains(t.Context(), Target{})
 	if len(reported) != len(names) {
@@ -100,7 +100,7 @@ func TestEveryPublicURLIsTested(t *testing.T) {
 	}
 }
 
-func noPusher() (string, bool) { return "", false }
+func noDialect() (none DialectLogin) { return none }
 
 func TestLoginGoesTheWayOfTheClients(t *testing.T) {
 	var asked []string
@@ -127,7 +127,12 @@ func TestLoginGoesTheWayOfTheClients(t *testing.T) {
 		c := checkerOf("a", netip.AddrPort{}, nil)
 		c.c.Paths.Report = func(_, reason, _ string) { asked = append(asked, "="+reason) }
 		c.c.Domains = Domains{Names: func() []string { return []string{address} }, Token: func() string { return "token" },
-			PusherKey: func() (string, bool) { return key, onlyPusher },
+			Dialect: func() (login DialectLogin) {
+				if key != "" {
+					login = DialectLogin{Path: "/app/" + key, Query: "protocol=7", Greeting: "pusher:connection_established", Only: onlyPusher}
+				}
+				return login
+			},
 			Dial: func(ctx context.Context, network, _ string) (net.Conn, error) {
 				return new(net.Dialer).DialContext(ctx, network, server.Listener.Addr().String())
 			}}

@@ -27,20 +27,9 @@ func (b BackEnds) Handshake(peer net.Addr, err error) {
 
 // Slow counts a slow or abandoned request to publish.
 func (b BackEnds) Slow(peer net.Addr, reason string) {
-	b.failed(pushdapi.RequestSlowPublish, reason, peer)
-}
-
-// Silent counts connections that have sent no request.
-func (b BackEnds) Silent(peers []net.Addr) {
-	for _, peer := range peers {
-		b.failed(pushdapi.RequestAPISilent, "timeout", peer)
-	}
-}
-
-func (b BackEnds) failed(kind, reason string, peer net.Addr) {
 	var client outcome.Client
 	if tcp, ok := peer.(*net.TCPAddr); ok {
 		client.Addr = tcp.AddrPort().Addr()
 	}
-	b.Outcomes.Failed(kind, "", reason, client)
+	b.Outcomes.Failed(pushdapi.RequestSlowPublish, "", reason, client)
 }

@@ -2,7 +2,6 @@ package tally
 
 import (
 	"strings"
-	"sync/atomic"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
@@ -19,8 +18,6 @@ type Store struct {
 	History  *history.Log
 	Apps     apps.Set
 	OnAck    func(user string, seq uint64) // gets the acknowledgements of real users
-
-	acks atomic.Uint64
 }
 
 // Wrote records the store's response to a write.
@@ -55,14 +52,10 @@ func (s *Store) lost(user, knob string) {
 	s.Outcomes.Failed(pushdapi.RequestStore, app, knob, outcome.Client{User: user})
 }
 
-// Acked counts an acknowledgement that the store has confirmed, unless it is for a test message.
+// Acked passes on an acknowledgement that the store has confirmed, unless it is for a test message.
 func (s *Store) Acked(user string, seq uint64) {
 	if strings.HasPrefix(user, push.PathUser) {
 		return
 	}
-	s.acks.Add(1)
 	s.OnAck(user, seq)
 }
-
-// Acks returns the count of Acked.
-func (s *Store) Acks() uint64 { return s.acks.Load() }

@@ -47,6 +47,10 @@ func parse(b []byte) (command, error) {
 	if e := c.readType(f.typ); e != nil {
 		return c, e
 	}
+	if c.Type == protocol.CmdReport {
+		c.Data = b
+		return c, nil
+	}
 	if e := c.readFields(&f); e != nil {
 		return c, e
 	}
@@ -94,7 +98,7 @@ func (c *command) readFields(f *fields) *protocol.CommandError {
 	case protocol.CmdPing:
 		return nil
 	}
-	return &protocol.CommandError{Code: "unknown_type", Message: fmt.Sprintf("unknown type %q: send one of bind, unbind, login, logout, ack, up, publish, history, ping", c.Type)}
+	return &protocol.CommandError{Code: "unknown_type", Message: fmt.Sprintf("unknown type %q: send one of bind, unbind, login, logout, ack, up, publish, history, report, ping", c.Type)}
 }
 
 func (c *command) readData(f *fields) *protocol.CommandError {

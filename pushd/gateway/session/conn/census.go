@@ -28,7 +28,7 @@ func (r *Records) CountUser(slot uint32, c *Conn) {
 		name = r.node.Epoch + r.Handle(slot).String()
 	}
 	c.Set(flagCounted)
-	member := service.Member{User: service.Hash(name), Anonymous: anonymous, Transport: c.Proto(), Client: r.Client(slot).Name, Addr: r.PeerOf(c).Addr()}
+	member := service.Member{User: service.Hash(name), Anonymous: anonymous, Transport: c.Proto(), Client: r.Client(slot).Name, Reports: r.Client(slot).Reports, Addr: r.PeerOf(c).Addr()}
 	if !r.census.Enter(c.Queue.App, uint64(r.Handle(slot)), member) {
 		return
 	}

@@ -10,6 +10,7 @@ import (
 type Client struct {
 	Name    string // with the version
 	Network push.Network
+	Reports bool // it reports its failures
 }
 
 //handover:checked

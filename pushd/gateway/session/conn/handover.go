@@ -56,6 +56,9 @@ func (r *Records) HandOver(slot uint32, d *handover.Conn) {
 	}
 	client := r.Client(slot)
 	d.Client, d.Network = client.Name, uint8(client.Network)
+	if client.Reports {
+		d.Flags |= handover.FlagReports
+	}
 	d.Peer = c.peer[:]
 	if c.Is(flagPeer6) {
 		d.Peer = r.PeerOf(c).Addr().AsSlice()
@@ -95,7 +98,7 @@ func (r *Records) TakeOver(d *handover.Conn, fd int) error {
 	ip, _ := netip.AddrFromSlice(d.Peer)
 	r.SetPeer(slot, c, netip.AddrPortFrom(ip, c.port))
 	r.SetProfile(slot, d.Profile)
-	r.SetClient(slot, Client{Name: d.Client, Network: min(push.Network(d.Network), push.NetworkOther)})
+	r.SetClient(slot, Client{Name: d.Client, Network: min(push.Network(d.Network), push.NetworkOther), Reports: d.Flags&handover.FlagReports != 0})
 	r.Cols.SetDrops(slot, d.Drops)
 	r.Cols.SetRTT(slot, d.RTT)
 	r.Totals.Open[c.proto]++

@@ -80,15 +80,18 @@ func (r *Records) CountJoinFailure(slot uint32, c *Conn, err error) {
 	r.outcomes.Failed(pushdapi.RequestSubscribe, r.AppName(c), "group", r.outcomeClient(slot, c, err.Error()))
 }
 
+// CountReport counts a failure that a client has reported. user is empty unless a credential vouches for the name.
+func (r *Records) CountReport(user string, report pushdapi.Report) {
+	app := ""
+	if a := r.node.Apps.Of(user); a != nil {
+		app = a.Name
+	}
+	r.outcomes.Reported(app, user, report)
+}
+
 func (r *Records) countHandshake(slot uint32, reason string) {
 	r.CountOutcome(slot, r.Conn(slot), pushdapi.RequestTLS, reason, "")
 }
-
-// A session is short if it ends before these times. Clients also leave by themselves, as from page to page.
-const (
-	shortSession = 20 * time.Second
-	shortVisit   = 2 * time.Second
-)
 
 // slowLogin is the time from the accept to the hello, or to the end of the connection, that counts as a failure.
 const slowLogin = 2 * time.Second
@@ -112,9 +115,6 @@ func (r *Records) CountClose(c *Conn, closed *stats.ClosedConn) {
 }
 
 func (r *Records) countSessionEnd(c *Conn, closed *stats.ClosedConn, client outcome.Client) {
-	if !c.Protocol().Polled && (closed.Age < shortVisit || closed.Age < shortSession && c.Why != push.CloseClient) {
-		r.outcomes.ShortSession(r.AppName(c), c.Why.String(), client)
-	}
 	if c.Why == push.CloseClient {
 		return
 	}

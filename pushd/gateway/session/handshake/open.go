@@ -232,7 +232,7 @@ func (h *Handshakes) parse(slot uint32, b []byte, leaving bool) (n int) {
 	req, n, err := wire.ParseRequest(b[:min(len(b), HeadMax)], h.access.Dialect)
 	if req != nil {
 		req.AllowOrigin = h.readableBy(req.Origin)
-		h.conns.SetClient(slot, conn.Client{Name: req.Client, Network: req.Network})
+		h.conns.SetClient(slot, conn.Client{Name: req.Client, Network: req.Network, Reports: req.Reports})
 	}
 	var bad *wire.HTTPError
 	switch {
@@ -249,6 +249,10 @@ func (h *Handshakes) parse(slot uint32, b []byte, leaving bool) (n int) {
 		h.rejectInvalid(slot, bad, req, b)
 		return n
 	case n == 0:
+		return 0
+	}
+	if req.IsReport {
+		h.takeReport(slot, req, b[:n-len(req.Report)])
 		return 0
 	}
 	if req.Preflight {

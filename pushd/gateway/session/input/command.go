@@ -23,6 +23,7 @@ type commands struct {
 	conns     *conn.Records
 	node      *conn.Core
 	dialect   protocol.Dialect // see conn.Access
+	access    *conn.Access
 	uplink    conn.Uplink
 	loop      *reactor.Loop
 	out       *output.Writer
@@ -115,6 +116,8 @@ func (s *commands) execute(slot uint32, c *conn.Conn, cmd *protocol.Command, los
 		return s.members.Publish(slot, c, cmd)
 	case protocol.CmdHistory:
 		return s.members.History(slot, c, cmd)
+	case protocol.CmdReport:
+		return "bad_field", s.report(slot, c, cmd)
 	case protocol.CmdUnbind:
 		if cmd.KeepFollowed {
 			return "group", s.members.Release(slot, c, cmd.Group)
@@ -157,6 +160,21 @@ func (s *commands) bind(slot uint32, c *conn.Conn, cmd *protocol.Command) (code 
 	}
 	s.positions.Announce(slot, nil, []string{cmd.Group})
 	return "", nil
+}
+
+// report counts a failure of the client. Only a login with a credential vouches for it.
+func (s *commands) report(slot uint32, c *conn.Conn, cmd *protocol.Command) error {
+	report, _, err := wire.ParseReport(cmd.Data)
+	if err != nil {
+		return err
+	}
+	user := ""
+	if s.access.Verifier != nil && !c.Is(conn.FlagGuest) {
+		user = s.node.Router.First(s.conns.Handle(slot), c.Users)
+	}
+	report.Client = s.conns.Client(slot).Name
+	s.conns.CountReport(user, report)
+	return nil
 }
 
 // up passes data on for the user that the command names, or the first login.

@@ -47,7 +47,7 @@ type Reader struct {
 func New(r *conn.Records, shared *conn.Shared, out *output.Writer, handshakes *handshake.Handshakes, set *members.Set, features *rooms.Set,
 	positions *position.Tracker, beat *heartbeat.Heartbeat, requests *relay.Requests, instruments instrument.Set) *Reader {
 	handler := &commands{
-		conns: r, node: r.Node(), loop: r.Loop, dialect: shared.Access.Dialect, uplink: shared.Uplink,
+		conns: r, node: r.Node(), loop: r.Loop, dialect: shared.Access.Dialect, access: &shared.Access, uplink: shared.Uplink,
 		out: out, members: set, rooms: features, positions: positions, trace: instruments.Trace, tee: instruments.Tee,
 		logins:    members.NewLogins(set, out, instruments),
 		responses: newResponses(r, shared.Store.Inbox, out, positions.Stored().Acks()),
