@@ -6,6 +6,10 @@ import (
 	"fmt"
 	random "math/rand/v2"
 	"net"
+	"net/http"
+	"net/http/httptest"
+	"net/http/httputil"
+	"net/url"
 	"slices"
 	"syscall"
 	"time"
@@ -64,6 +68,7 @@ func harmlessPeople() []scenario {
 		when("laptops-wake-with-expired-tokens", 0, victimsArrive).among(victimsWait(func(p *phone) { p.expired = true })),
 		when("campaign", slow, victimsArrive).among(victimsWait(usedBriefly)),
 		when("webinar-ends", sudden, leaving(mostUsers, closing, time.Hour)),
+		when("meetings-at-the-full-hour", reporting|sudden, victimsArrive).among(victimsWait(func(*phone) {})),
 		when("phone-app", slow, victimsArrive).among(victimsWait(func(p *phone) {
 			usedBriefly(p)
 			p.version = "phone/1"
@@ -96,6 +101,31 @@ func harmlessClients() []scenario {
 		when("stale-tab", sudden, func(s *site) { s.reconnect(first, withClaim("exp", in(-time.Hour))) }),
 		when("breakpoint", sudden, func(s *site) { s.change(first, freeze) }),
 		when("tunnels", slow, leaving(onDevice(mobile, 0.5), vanishing, 15*time.Second)),
+		when("wifi-to-mobile", reporting|slow, func(s *site) {
+			s.affect(onDevice(mobile, 0.5), func(p *phone) {
+				until := time.Now().Add(3 * time.Second)
+				p.set(func(h *habits) { h.reaches = func() bool { return time.Now().After(until) } })
+				p.drop()
+			})
+		}),
+		when("page-drops-its-first-socket", reporting|slow, func(s *site) {
+			s.affect(everyone, func(p *phone) {
+				p.drop()
+				time.AfterFunc(time.Second, p.drop)
+			})
+		}),
+		when("crawlers", 0, func(s *site) {
+			repeat(s.ctx, 5, func() {
+				if response, err := http.Get("http://" + s.fleet[1].clients + "/connect"); err == nil {
+					response.Body.Close()
+				}
+			})
+		}),
+		when("forged-reports", 0, func(s *site) {
+			repeat(s.ctx, 50, func() {
+				post("http://"+s.fleet[1].clients+"/connect?report=1", fmt.Sprintf(`{"stage":%q,"reason":"error","id":"%d"}`, pushdapi.ReportStages()[random.IntN(4)], random.Int()))
+			})
+		}),
 		when("satellite", 0, victimsArrive).among(victimsWait(func(p *phone) { p.roundTrip = 600 * time.Millisecond })),
 	}
 }
@@ -153,6 +183,22 @@ func harmlessServices() []scenario {
 		when("application-without-users", 0, func(s *site) {
 			repeat(s.ctx, 10, func() { s.send(nil, pushdapi.Send{User: "admin:nobody"}, nil, 100) })
 		}),
+		when("feature-turned-off", 0, func(s *site) {
+			s.edit.Store(new(func(_ *phone, m *pushdapi.Send) {
+				if random.IntN(10) > 0 {
+					*m = pushdapi.Send{}
+				}
+			}))
+		}),
+		when("back-end-clock-is-wrong", 0, func(s *site) {
+			s.edit.Store(new(func(_ *phone, m *pushdapi.Send) { m.EventTime = time.Now().Add(-time.Minute).UnixMilli() }))
+		}),
+		when("cdn-refuses-the-test-login", 0, func(s *site) {
+			s.watchThrough(func() {})
+		}),
+		when("balancer-cannot-hairpin", 0, func(s *site) {
+			s.watchThrough(func() { pause(s.ctx, 10*time.Second) })
+		}),
 		when("api-token-rotated", 0, func(s *site) {
 			s.publishWith("old")
 			pause(s.ctx, 40*time.Second)
@@ -160,6 +206,21 @@ func harmlessServices() []scenario {
 			s.operate("keeper", "tokens", "remove", "old")
 		}),
 	}
+}
+
+// watchThrough makes the test logins use a proxy that works for 15 s, and then runs fail for each of them.
+func (s *site) watchThrough(fail func()) {
+	began, proxy := time.Now(), httputil.NewSingleHostReverseProxy(&url.URL{Scheme: "http", Host: s.fleet[0].clients})
+	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if time.Since(began) < 15*time.Second {
+			proxy.ServeHTTP(w, r)
+			return
+		}
+		fail()
+		w.WriteHeader(http.StatusForbidden)
+	}))
+	s.t.Cleanup(server.Close)
+	s.operate("knob", "set", "check.urls", server.URL)
 }
 
 // recoveryMax covers the clients' longest backoff, and the time for which a served user still counts as hurt.

@@ -24,7 +24,7 @@ import (
 
 // incidentScenarios come from public post-mortems and bug reports of real-time services.
 func incidentScenarios() []scenario {
-	return slices.Concat(proxyIncidents(), networkIncidents(), loginIncidents(), clientIncidents(), nodeIncidents(), backEndIncidents())
+	return slices.Concat(proxyIncidents(), networkIncidents(), loginIncidents(), clientIncidents(), nodeIncidents(), backEndIncidents(), reportedIncidents())
 }
 
 func when(name string, traits trait, begin func(*site)) scenario {
@@ -90,6 +90,15 @@ func proxyIncidents() []scenario {
 				s.proxies[i].Kill()
 			}
 		}),
+		when("proxy-drops-upgrade", 0, func(s *site) {
+			s.reconnect(s.isVictim, func(h *habits) { h.header = "Sec-WebSocket-Key: AAAAAAAAAAAAAAAAAAAAAA==\r\n" })
+		}).among(victimsUse("stream", 1)),
+		when("balancer-keeps-one-full-node", proxied, func(s *site) {
+			s.setOn(s.fleet[0], "conns.max", "150")
+			for i := range 4 {
+				s.startProxy(i, "2m", "", "disabled", "disabled")
+			}
+		}),
 		when("balancer-lets-a-third-back", sudden, func(s *site) {
 			s.change(func(p *phone) bool { return p.index%3 > 0 }, unreachable)
 			s.affect(everyone, (*phone).drop)
@@ -153,6 +162,10 @@ func loginIncidents() []scenario {
 			s.reconnect(s.isVictim, withClaim("iss", func() any { return "second" }))
 		}),
 		when("unknown-key", 0, func(s *site) { s.reconnect(s.isVictim, func(h *habits) { h.wrongKey = true }) }),
+		when("wrong-secret-behind-proxies", proxied|sudden, func(s *site) {
+			s.change(everyone, func(h *habits) { h.wrongKey = true })
+			s.affect(s.isVictim, (*phone).drop)
+		}),
 		when("new-key-while-the-key-url-is-down", keyURL, func(s *site) {
 			s.webhook.Store(http.StatusBadGateway)
 			s.reconnect(s.isVictim, func(h *habits) { h.signer = `{"alg":"EdDSA","kid":"new"}` })
@@ -288,6 +301,10 @@ func nodeIncidents() []scenario {
 				s.restart(1, syscall.SIGKILL)
 			}
 		}),
+		when("member-cut-off", direct, func(s *site) {
+			s.separate(0, 2)
+			s.separate(1, 2)
+		}),
 		when("node-serves-alone", direct|unrecorded, func(s *site) { s.restart(1, syscall.SIGTERM, "--keeper", "off") }),
 		when("links-lose-packets", 0, func(s *site) {
 			s.discard("tcp dport 7405 numgen random mod 5 == 0")
@@ -371,6 +388,25 @@ func backEndIncidents() []scenario {
 		when("publisher-stops", noticed|unrecorded, func(s *site) { s.silent.Store(true) }),
 		when("groups-renamed", noticed, func(s *site) {
 			s.edit.Store(new(func(_ *phone, m *pushdapi.Send) { m.Group = strings.Replace(m.Group, "room", "channel", 1) }))
+		}),
+	}
+}
+
+// reportedIncidents leave no evidence on the nodes, unless the clients or the back end give it.
+func reportedIncidents() []scenario {
+	return []scenario{
+		when("handler-throws", reporting, func(s *site) { s.change(s.isVictim, func(h *habits) { h.throws = true }) }).among(victimsUse("ws", 1)),
+		when("token-service-slow", reporting, func(s *site) {
+			s.reconnect(s.isVictim, func(h *habits) {
+				h.stage = "token"
+				h.reaches = func() bool { return !pause(s.ctx, 10*time.Second) } // the attempt times out
+			})
+		}),
+		when("policy-forbids-the-gateway", reporting|slow, func(s *site) { s.reconnect(s.isVictim, unreachable) }).among(victimsUse("ws", 1)),
+		when("edge-firewall", reporting|sudden, func(s *site) { s.reconnect(func(p *phone) bool { return p.index%10 < 3 }, unreachable) }),
+		when("back-end-queue-backs-up", unrecorded, func(s *site) {
+			began := time.Now()
+			s.edit.Store(new(func(_ *phone, m *pushdapi.Send) { m.EventTime = began.Add(time.Since(began) / 2).UnixMilli() }))
 		}),
 	}
 }

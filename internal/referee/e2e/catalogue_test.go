@@ -39,6 +39,7 @@ const (
 	tight      // each proxy has room for 1.4 times its clients, who may use any proxy
 	keyURL     // the nodes also fetch keys from the back end
 	aftermath  // the watch begins when the scenario's function has returned
+	reporting  // the clients report their failures through the back end
 	young      // the scenario begins when the fleet is 20 s old
 
 	unrecorded // the clients' records need not show the harm, so the time counts from the start

@@ -37,6 +37,7 @@ type habits struct {
 	blocked   bool          // it connects from blockedNetwork
 	frozen    bool          // it reads nothing, although its user waits
 	buffered  bool          // a proxy holds back its stream, so it gives up after 8 s
+	throws    bool          // its handler fails at every message
 	noAcks    bool
 	noGroups  bool
 
@@ -47,6 +48,7 @@ type habits struct {
 	signer   string               // replaces the header of its tokens
 	claims   func(map[string]any) // changes its tokens
 	reaches  func() bool          // runs before each attempt, which fails on false
+	stage    string               // at which reaches fails; "" is connect
 	survives func(*link) bool     // runs before each message, at which the client crashes on false
 }
 
@@ -87,6 +89,8 @@ type phone struct {
 
 	pos       string
 	groupsPos map[string]string
+
+	down, nextReport time.Time // down is the first attempt since the last connection
 }
 
 func newPhone(w *world, i int, r *random.Rand) *phone {
@@ -309,13 +313,19 @@ func (p *phone) dial() (*link, error) {
 
 // connect runs one connection, and reports whether its token had expired.
 func (p *phone) connect() (expired bool) {
-	if reaches := p.get().reaches; reaches != nil && !reaches() {
+	if p.down.IsZero() {
+		p.down = time.Now()
+	}
+	if h := p.get(); h.reaches != nil && !h.reaches() {
+		p.reportOutage(cmp.Or(h.stage, "connect"))
 		return false
 	}
 	l, err := p.dial()
 	if err != nil {
+		p.reportOutage("connect")
 		return false
 	}
+	p.down = time.Time{}
 	defer l.socket.Close()
 	defer context.AfterFunc(p.w.ctx, func() { l.socket.Close() })()
 	p.mu.Lock()
@@ -330,6 +340,20 @@ func (p *phone) connect() (expired bool) {
 			p.awake() // a client without a network cannot close its connection
 			return expired
 		}
+	}
+}
+
+func (p *phone) reportOutage(stage string) {
+	if waited := time.Since(p.down); waited >= 5*time.Second {
+		p.report(stage, waited)
+	}
+}
+
+// report sends a report as often as our libraries do, if the clients of the world report at all.
+func (p *phone) report(stage string, waited time.Duration) {
+	if p.w.forward != nil && time.Now().After(p.nextReport) {
+		p.nextReport = time.Now().Add(min(90*time.Second, 15*time.Second+waited))
+		p.w.forward(p.user, fmt.Sprintf(`{"stage":%q,"reason":"error","waited_ms":%d,"client":%q}`, stage, waited.Milliseconds(), p.version))
 	}
 }
 
@@ -383,6 +407,8 @@ func (p *phone) handle(l *link, text []byte) {
 		p.mu.Unlock()
 	case f.Type == "drain":
 		l.hangUp()
+	case f.Type == "" && p.get().throws:
+		p.report("handler", 0)
 	case f.Type == "" && f.Data != nil:
 		p.w.records.receive(p, f.Data.N)
 		h := p.get()

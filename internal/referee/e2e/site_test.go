@@ -47,6 +47,9 @@ func newSite(t *testing.T, sc *scenario, seed uint64) *site {
 	if s.has(storing | replicated) {
 		load.stored = 0.5
 	}
+	if s.has(reporting) {
+		load.forward = func(user, report string) { post("http://"+host(0)+":7401/v1/reports?user="+user, report) }
+	}
 	load.equip = func(p *phone, r *random.Rand) {
 		p.subnet = byte(r.IntN(s.subnets))
 		if sc.equip != nil {
@@ -55,6 +58,13 @@ func newSite(t *testing.T, sc *scenario, seed uint64) *site {
 	}
 	newWorld(t, load)
 	return s
+}
+
+// post ignores failures, as the sender of a report does.
+func post(url, body string) {
+	if response, err := (&http.Client{Timeout: 5 * time.Second}).Post(url, "text/plain", strings.NewReader(body)); err == nil {
+		response.Body.Close()
+	}
 }
 
 func host(node int) string { return fmt.Sprint("127.0.1.", node+1) }

@@ -39,9 +39,10 @@ type workload struct {
 	mixed        bool    // adds bursts, short visits, slow readers and a second group for each user
 
 	// These may be nil.
-	start func(*world)                  // replaces startNodes
-	equip func(*phone, *random.Rand)    // changes a client before it runs
-	route func(*phone) (address string) // replaces the clients' home nodes; they then back off as our libraries do
+	forward func(user, report string)     // is the reportUrl of all clients
+	start   func(*world)                  // replaces startNodes
+	equip   func(*phone, *random.Rand)    // changes a client before it runs
+	route   func(*phone) (address string) // replaces the clients' home nodes; they then back off as our libraries do
 }
 
 // world is a running workload.
