@@ -18,3 +18,9 @@ type MemberChange struct {
 	Info string // JSON, or empty
 	Left bool
 }
+
+// IsCrowded reports whether a presence group with a number of users has no member list. A group that was crowded
+// stays so until it is a tenth below the limit, because each return of the list sends all of it to every member.
+func IsCrowded(users, limit int, was bool) bool {
+	return users > limit || was && users > limit-limit/10
+}

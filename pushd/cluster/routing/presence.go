@@ -130,7 +130,7 @@ func (gw *gateway) onRoster(from *peer, r *reader) {
 		return
 	}
 	v, listed := s.rooms[group], map[string]bool{}
-	u := &message.RosterUpdate{Group: group, Silent: mode > rosterLeft && !v.loaded || mode >= rosterSilent, Crowded: mode == rosterCrowded}
+	u := &message.RosterUpdate{Group: group, Silent: mode > rosterLeft && (!v.loaded || v.crowded) || mode >= rosterSilent, Crowded: mode == rosterCrowded}
 	set := func(user, info string, present bool) {
 		// A new owner may hear first from a gateway that has no info about the user.
 		if old, was := v.all[user]; was == present && (!present || info == old || info == "") {
@@ -260,7 +260,8 @@ func (rs *rooms) sendList(rm *room) {
 	if rm.crowded {
 		mode = rosterSilent
 	}
-	if rm.crowded = len(rm.users) > rs.host.Limits().RoomUsers; !rm.crowded {
+	rm.crowded = message.IsCrowded(len(rm.users), rs.host.Limits().RoomUsers, rm.crowded)
+	if !rm.crowded {
 		rs.sendToRoom(rm, rosterRecord(rm.group, mode, rm.info))
 	} else if mode != rosterSilent {
 		rs.sendToRoom(rm, rosterRecord(rm.group, rosterCrowded, nil))

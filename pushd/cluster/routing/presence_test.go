@@ -39,6 +39,27 @@ func TestListIsCompleteAfterARoomWasCrowded(t *testing.T) {
 	}
 }
 
+func TestVisitorToAFullRoomBringsNoListBack(t *testing.T) {
+	w := newWorld(t, 1, 3)
+	w.limits.RoomUsers = 20
+	f := func(from, to int, present, crowded bool) {
+		t.Helper()
+		for i := from; i < to; i++ {
+			n := w.nodes[i%2]
+			n.do(func() { n.Attend("room", fmt.Sprint(i), "", present) })
+		}
+		w.run(10 * time.Second)
+		if v := w.nodes[0].gateway.room("room"); v.crowded != crowded || !crowded && !present && len(v.all) != from {
+			t.Errorf("after the users %d to %d, the list has %d users; crowded: %v", from, to, len(v.all), v.crowded)
+		}
+	}
+	f(0, 20, true, false)
+	f(20, 21, true, true)
+	f(20, 21, false, true)
+	f(19, 20, false, true)
+	f(18, 19, false, false)
+}
+
 func TestListIsCompleteAfterTheLimitIsRaised(t *testing.T) {
 	w := newWorld(t, 1, 3)
 	w.limits.RoomUsers = 2

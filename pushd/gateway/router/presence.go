@@ -9,6 +9,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/internal/config/knob"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // Presence knows which users are in those groups whose members are told who comes
@@ -19,10 +20,11 @@ type Presence struct {
 	max      *knob.Int
 	changed  chan struct{} // holds one when somebody has come or gone
 
-	mu     sync.Mutex
-	groups map[string]map[string]*guest // by group and user
-	came   []Arrival
-	went   []Arrival // in the order of At
+	mu      sync.Mutex
+	groups  map[string]map[string]*guest // by group and user
+	crowded map[string]bool              // the groups for which message.IsCrowded was last true
+	came    []Arrival
+	went    []Arrival // in the order of At
 }
 
 // guest is a user in a group.
@@ -39,7 +41,7 @@ type Arrival struct {
 	Group, User  string
 	Info         string // JSON, or empty; a further arrival of a member brings new info
 	Left         bool
-	Crowded      bool // the group has more than presence.users_max users on this node
+	Crowded      bool // the group has too many users on this node; see message.IsCrowded
 	StaysCrowded bool // also after this change
 	At           time.Time
 }
@@ -49,7 +51,7 @@ type Arrival struct {
 const leaveAfter = 5 * time.Second
 
 func (p *Presence) init(patterns []string, max *knob.Int) {
-	*p = Presence{max: max, changed: make(chan struct{}, 1), groups: map[string]map[string]*guest{}}
+	*p = Presence{max: max, changed: make(chan struct{}, 1), groups: map[string]map[string]*guest{}, crowded: map[string]bool{}}
 	p.patterns.Store(&patterns)
 }
 
@@ -142,7 +144,7 @@ func (p *Presence) Next() (news []Arrival, again time.Time) {
 		if g == nil || g.conns > 0 || g.left.Add(leaveAfter).After(now) {
 			continue
 		}
-		endsCrowding := int64(len(p.groups[a.Group])) == p.max.Get()+1 // unreported users count too
+		endsCrowding := p.crowded[a.Group] && !p.isCrowded(a.Group, len(p.groups[a.Group])-1) // unreported users count too
 		if g.told || endsCrowding {
 			news = p.tell(news, a)
 		}
@@ -157,9 +159,22 @@ func (p *Presence) Next() (news []Arrival, again time.Time) {
 }
 
 func (p *Presence) tell(news []Arrival, a Arrival) []Arrival {
-	over := int64(len(p.groups[a.Group])) - p.max.Get() // counts a user who is leaving
-	a.Crowded, a.StaysCrowded = over > 0, over > 1 || over == 1 && !a.Left
+	users := len(p.groups[a.Group]) // with a user who is leaving
+	a.Crowded = p.crowded[a.Group] || p.isCrowded(a.Group, users)
+	if a.Left {
+		users--
+	}
+	a.StaysCrowded = p.isCrowded(a.Group, users)
+	if a.StaysCrowded {
+		p.crowded[a.Group] = true
+	} else {
+		delete(p.crowded, a.Group)
+	}
 	return append(news, a)
+}
+
+func (p *Presence) isCrowded(group string, users int) bool {
+	return message.IsCrowded(users, int(p.max.Get()), p.crowded[group])
 }
 
 // Reported calls f with each user whose arrival Next has returned, and whose departure it has not.
