@@ -111,7 +111,7 @@ func newKnobs(connsMax int64) knobs {
 			Help: `Memory limit for the messages in all queues and replay buffers of this node. Beyond this limit, new messages are dropped with the reason "memory".`},
 			512<<20, 1<<20, messageSpace),
 		history: r.Bytes(knob.Spec{Name: "history.bytes_max", Risk: knob.Low,
-			Help: `Memory limit for the message history. The commands "pushctl message" and "pushctl user --since" search this history. The memory is allocated as the history grows. A value of 0 turns the history off.`},
+			Help: `Memory limit for the message history. The commands "pushctl message" and "pushctl user --since" search this history. The memory is allocated as the history grows, and searches add a sixteenth for their index. A value of 0 turns the history off.`},
 			16<<20, 0, history.BytesMax),
 		closed: r.Int(knob.Spec{Name: "stats.closed_max", Unit: "connections", Risk: knob.Low, Acts: knob.Restart,
 			Help: `Number of closed connections that the node remembers for each close reason. The command "pushctl closed" lists them.`}, 1024, 16, 65536),

@@ -37,6 +37,8 @@ func (l *Log) eraseChunk(of int, number *int, users map[string]bool) bool {
 		entries = rest
 	}
 	clear(all[kept:])
-	c.used = kept
+	if kept < c.used {
+		c.used, c.filter = kept, nil
+	}
 	return true
 }

@@ -1,10 +1,12 @@
 // Package history remembers what happened to recent messages, without their payloads, in a fixed
 // amount of memory. Event loops and publishers each collect entries in a Writer, and move them to
-// the node's Log in batches. The log has no index: a query reads all of it.
+// the node's Log in batches. Writing keeps no index. A query makes a filter of each
+// full chunk that it reads, so that later queries skip most chunks.
 package history
 
 import (
 	"context"
+	"hash/maphash"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -32,6 +34,7 @@ type Log struct {
 	Config
 	process uint64 // see Call
 	on      atomic.Bool
+	seed    maphash.Seed  // of the filters
 	query   chan struct{} // held by the running query
 
 	mu      sync.Mutex
@@ -65,7 +68,8 @@ type list struct {
 
 type chunk struct {
 	offset, used int
-	last         int64 // time of the latest entry
+	last         int64   // time of the latest entry
+	filter       *filter // nil until a query has read the full chunk
 }
 
 // New returns a log that is off until Resize. It uses memory only as it fills.
@@ -74,7 +78,7 @@ func New(c Config) (*Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &Log{Config: c, process: rand.Uint64N(1<<17) << 32, query: make(chan struct{}, 1), mapping: m, memory: slab.Slice[byte](m, 0, BytesMax)}, nil
+	return &Log{Config: c, seed: maphash.MakeSeed(), process: rand.Uint64N(1<<17) << 32, query: make(chan struct{}, 1), mapping: m, memory: slab.Slice[byte](m, 0, BytesMax)}, nil
 }
 
 // Resize sets the size in bytes, at most BytesMax, and gives surplus memory back. 0 turns the log
@@ -169,18 +173,32 @@ func (l *Log) evict() (offset int) {
 	return c.offset
 }
 
-// scan calls f with a copy of each chunk of a list, newest first, until f returns false. It holds
-// the lock only while it copies. It returns the time from which the list was complete.
-func (l *Log) scan(of int, f func(entries []byte) bool) (since int64) {
-	s, room := &l.lists[of], make([]byte, 0, chunkBytes)
+// scan calls f with a copy of each chunk of a list, newest first, until f returns false. It skips a chunk whose filter
+// is not wanted, and holds the lock only while it copies. It returns the time from which the list was complete.
+// The caller holds Log.query.
+func (l *Log) scan(of int, wanted func(*filter) bool, f func(entries []byte) bool) (since int64) {
+	s := &l.lists[of]
+	var entries []byte
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for i, more := s.first+len(s.chunks)-1, true; more && i >= s.first; i-- {
+	newest := s.first + len(s.chunks) - 1
+	for i, more := newest, true; more && i >= s.first; i-- {
 		c := s.chunks[i-s.first]
-		room = append(room[:0], l.memory[c.offset:c.offset+c.used]...)
+		if c.filter != nil && !wanted(c.filter) {
+			continue
+		}
+		entries = append(entries[:0], l.memory[c.offset:c.offset+c.used]...)
 		l.mu.Unlock()
-		more = f(room)
+		if c.filter == nil && i < newest { // only the newest chunk still grows
+			c.filter = newFilter(l.seed, entries)
+		}
+		if c.filter == nil || wanted(c.filter) {
+			more = f(entries)
+		}
 		l.mu.Lock()
+		if i >= s.first {
+			s.chunks[i-s.first].filter = c.filter
+		}
 	}
 	return s.since
 }

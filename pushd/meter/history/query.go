@@ -2,6 +2,7 @@ package history
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"slices"
@@ -50,14 +51,14 @@ func (l *Log) Find(ctx context.Context, q pushdapi.HistoryQuery) (pushdapi.NodeH
 		return pushdapi.NodeHistory{}, ctx.Err()
 	}
 	s := &search{HistoryQuery: q, now: time.Now().Round(0), clock: l.Clock(), unreached: map[uint64][]int64{}, settled: map[callTarget]bool{}}
-	l.scan(failures, s.collectUnreached)
+	l.scan(failures, mayHave(l.seed, unreachedName), s.collectUnreached)
 	for _, times := range s.unreached {
 		slices.Sort(times)
 	}
 	all := pushdapi.NodeHistory{Events: []pushdapi.HistoryEvent{}}
 	for _, of := range []int{failures, successes} {
 		s.found = nil
-		since := l.scan(of, func(entries []byte) bool {
+		since := l.scan(of, mayHave(l.seed, cmp.Or(q.ID, q.User)), func(entries []byte) bool {
 			s.read(entries)
 			return len(s.found) <= q.N && ctx.Err() == nil
 		})
