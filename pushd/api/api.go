@@ -34,8 +34,9 @@ type Server struct {
 
 	broker   *broker.Broker
 	buffers  buffers
-	messages sync.Pool  // of *message.Message
-	batches  sync.Pool  // of *batch
+	messages sync.Pool // of *message.Message
+	batches  sync.Pool // of *batch
+	lists    memberLists
 	summing  sync.Mutex // held by sumInbox, to limit its memory
 }
 

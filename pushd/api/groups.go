@@ -41,27 +41,27 @@ func (p *Server) serveMembers(w http.ResponseWriter, r *http.Request, group stri
 		p.serveVisibleMembers(w, r, group, after, n)
 		return
 	}
-	users, err := p.membersHere(r, group)
-	if err != nil {
-		return // the caller has gone
-	}
-	m := pushdapi.Members{Group: group, Count: len(users), Members: []pushdapi.Member{}}
-	for _, user := range slices.Sorted(maps.Keys(users)) {
-		m.Connections += users[user]
-		switch {
-		case after != "" && user <= after:
-		case len(m.Members) < n:
-			m.Members = append(m.Members, pushdapi.Member{User: user, Connections: users[user]})
-		default:
-			m.More = true
+	key := memberListKey{group, wantsConnected(r)}
+	list := p.lists.get(key)
+	isNew := list == nil || after == ""
+	if isNew {
+		users, err := p.membersHere(r, group)
+		if err != nil {
+			return // the caller has gone
 		}
+		list = newMemberList(users)
 	}
-	if isFromNode(r) {
-		answer(w, http.StatusOK, roll{m, hashesOf(users)})
-		return
+	m := list.page(group, after, n)
+	var hashes []uint64
+	if !isFromNode(r) {
+		p.addMembers(r, &m, list, n)
+	} else if !r.URL.Query().Has(countedParameter) {
+		hashes = hashesOf(list.members)
 	}
-	p.addMembers(r, &m, users, n)
-	answer(w, http.StatusOK, m)
+	if isNew {
+		p.lists.replace(key, list, m.More && n > 0)
+	}
+	answer(w, http.StatusOK, roll{m, hashes})
 }
 
 // membersHere returns this node's part of a member list, with each member's connections to this node.

@@ -97,21 +97,31 @@ type roll struct {
 // hashesMax limits the hashes of one node. Beyond it, a user on several nodes is counted once for each.
 const hashesMax = 150_000
 
-func hashesOf(users map[string]int) []uint64 {
+// countedParameter tells the other nodes that the caller knows the number of members, and needs no hashes.
+const countedParameter = "counted"
+
+func hashesOf(users []pushdapi.Member) []uint64 {
 	if len(users) > hashesMax {
 		return nil
 	}
 	all := make([]uint64, 0, len(users))
-	for user := range users {
+	for _, m := range users {
 		h := fnv.New64a()
-		_, _ = h.Write([]byte(user)) // never fails
+		_, _ = h.Write([]byte(m.User)) // never fails
 		all = append(all, h.Sum64())
 	}
 	return all
 }
 
 // addMembers adds a group's members on the other nodes to those on this node.
-func (p *Server) addMembers(r *http.Request, m *pushdapi.Members, users map[string]int, n int) {
+func (p *Server) addMembers(r *http.Request, m *pushdapi.Members, here *memberList, n int) {
+	counted, query := int(here.inFleet.Load()), r.URL.Query()
+	query.Del(countedParameter)
+	if counted > 0 {
+		query.Set(countedParameter, "1")
+	}
+	r = r.Clone(r.Context())
+	r.URL.RawQuery = query.Encode()
 	page := map[string]int{}
 	for _, u := range m.Members {
 		page[u.User] = u.Connections
@@ -128,8 +138,8 @@ func (p *Server) addMembers(r *http.Request, m *pushdapi.Members, users map[stri
 		if o.Count == 0 {
 			return
 		}
-		if elsewhere == 0 {
-			count(hashesOf(users), len(users))
+		if elsewhere == 0 && counted == 0 {
+			count(hashesOf(here.members), len(here.members))
 		}
 		elsewhere += o.Count
 		count(o.Hashes, o.Count)
@@ -142,8 +152,16 @@ func (p *Server) addMembers(r *http.Request, m *pushdapi.Members, users map[stri
 	if elsewhere == 0 {
 		return
 	}
-	if m.Count += elsewhere; exact {
+	switch {
+	case counted > 0:
+		m.Count = counted
+	case exact:
 		m.Count = len(all)
+	default:
+		m.Count += elsewhere
+	}
+	if len(m.UnansweredNodes) == 0 {
+		here.inFleet.Store(int64(m.Count))
 	}
 	names := slices.Sorted(maps.Keys(page))
 	m.More = m.More || len(names) > n
