@@ -34,8 +34,9 @@ type Server struct {
 
 	broker   *broker.Broker
 	buffers  buffers
-	messages sync.Pool // of *message.Message
-	batches  sync.Pool // of *batch
+	messages sync.Pool     // of *message.Message
+	batches  sync.Pool     // of *batch
+	largeJob chan struct{} // held while a job with a large body starts, to limit its memory
 	lists    memberLists
 	summing  sync.Mutex // held by sumInbox, to limit its memory
 }
@@ -45,6 +46,7 @@ func New(b *broker.Broker) *Server {
 	return &Server{
 		Outcomes: new(outcome.Meter),
 		broker:   b,
+		largeJob: make(chan struct{}, 1),
 		buffers:  buffers{max: max(b.Messages.Max()/8, 4<<20)},
 		messages: sync.Pool{New: func() any { return new(message.Message) }},
 		batches:  sync.Pool{New: func() any { return new(batch) }},

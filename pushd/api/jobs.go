@@ -43,7 +43,16 @@ func (p *Server) ofJobs(call func(r *http.Request, id string) (any, error)) func
 		if !p.keeps(w) {
 			return
 		}
-		limit := p.broker.Knobs.BodyBytes.Get()
+		limit, knob := p.broker.Knobs.BodyBytes.Get(), "send.body_bytes_max"
+		if r.Method == http.MethodPost && (r.ContentLength < 0 || r.ContentLength > limit) {
+			select {
+			case p.largeJob <- struct{}{}:
+				defer func() { <-p.largeJob }()
+			case <-r.Context().Done():
+				return
+			}
+			limit, knob = max(limit, p.Jobs.Knobs.BodyBytes.Get()), "jobs.body_bytes_max"
+		}
 		r.Body = http.MaxBytesReader(w, r.Body, limit)
 		switch v, err := call(r, n.job); err.(type) {
 		case nil:
@@ -51,7 +60,7 @@ func (p *Server) ofJobs(call func(r *http.Request, id string) (any, error)) func
 		case *pushdapi.Error, *message.Error:
 			p.refuseMessage(w, err)
 		case bodyError:
-			refuseBody(w, err, limit)
+			refuseBodyOver(w, err, limit, knob)
 		default:
 			refuseStore(w)
 		}
@@ -63,6 +72,14 @@ type bodyError struct{ error }
 
 func (e bodyError) Unwrap() error { return e.error }
 
+// valueStart is the beginning of a JSON value, which is enough to tell an empty one. A list of users is not copied.
+type valueStart string
+
+func (v *valueStart) UnmarshalJSON(text []byte) error {
+	*v = valueStart(text[:min(len(text), len("null")+1)])
+	return nil
+}
+
 func readJSON(r *http.Request, into any) error {
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
@@ -71,7 +88,7 @@ func readJSON(r *http.Request, into any) error {
 	if body = bytes.TrimPrefix(body, []byte("\ufeff")); !utf8.Valid(body) || !json.Valid(body) {
 		return message.BadJSON("the body must be a single JSON object in UTF-8")
 	}
-	var fields map[string]json.RawMessage
+	var fields map[string]valueStart
 	_ = json.Unmarshal(body, &fields) // what is no object is refused below
 	for to, value := range fields {   // a variable that was not set must not mean everybody
 		if v := string(value); isTarget(to) && (v == `""` || v == "null") && !(strings.EqualFold(to, "user") && namesTarget(fields)) {
@@ -86,7 +103,7 @@ func readJSON(r *http.Request, into any) error {
 	return nil
 }
 
-func namesTarget(fields map[string]json.RawMessage) bool {
+func namesTarget(fields map[string]valueStart) bool {
 	for name := range fields {
 		if isTarget(name) && !strings.EqualFold(name, "user") {
 			return true
@@ -139,8 +156,23 @@ func (p *Server) startJob(r *http.Request, _ string) (any, error) {
 	})
 }
 
-// checkJob applies the checks of a message to a job, apart from the limit on users.
+// checkJob applies the checks of a message to a job, apart from the limit on users. It checks a long list in parts,
+// so that it holds no second copy.
 func (p *Server) checkJob(g *access.Grant, o *pushdapi.JobOrder) error {
+	const usersPerPart = 1000
+	if len(o.Users) <= usersPerPart {
+		return p.checkJobPart(g, o)
+	}
+	part := *o
+	for part.Users = range slices.Chunk(o.Users, usersPerPart) {
+		if err := p.checkJobPart(g, &part); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *Server) checkJobPart(g *access.Grant, o *pushdapi.JobOrder) error {
 	var m message.Message
 	if err := cmp.Or((&message.Message{Data: o.Data}).CheckData(), message.Parse(encode(&o.Send), &m), p.broker.Check(&message.Message{Data: o.Data}, true)); err != nil {
 		return err

@@ -354,6 +354,11 @@ func refusePublish(w http.ResponseWriter, err error) {
 }
 
 func refuseBody(w http.ResponseWriter, err error, limit int64) {
+	refuseBodyOver(w, err, limit, "send.body_bytes_max")
+}
+
+// refuseBodyOver is refuseBody for the limit of any knob.
+func refuseBodyOver(w http.ResponseWriter, err error, limit int64, knob string) {
 	if errors.Is(err, httpconn.ErrBusy) {
 		w.Header().Set("Retry-After", "1")
 		refuse(w, http.StatusTooManyRequests, busyCode, err.Error())
@@ -362,7 +367,7 @@ func refuseBody(w http.ResponseWriter, err error, limit int64) {
 	var big *http.MaxBytesError
 	if errors.As(err, &big) {
 		refuse(w, http.StatusRequestEntityTooLarge, push.DropOversize.String(),
-			fmt.Sprintf("the body is larger than %d bytes; send less or raise the knob send.body_bytes_max", limit))
+			fmt.Sprintf("the body is larger than %d bytes; send less or raise the knob %s", limit, knob))
 		return
 	}
 	refuse(w, http.StatusBadRequest, "bad_body", "the body could not be read: "+err.Error())

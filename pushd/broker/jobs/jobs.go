@@ -30,7 +30,7 @@ type Store interface {
 }
 
 // Knobs bound jobs.
-type Knobs struct{ Max, UsersMax *knob.Int }
+type Knobs struct{ Max, UsersMax, BodyBytes *knob.Int }
 
 // NewKnobs declares them.
 func NewKnobs(r *knob.Registry) Knobs {
@@ -39,6 +39,8 @@ func NewKnobs(r *knob.Registry) Knobs {
 			Help: "Maximum number of running or paused jobs in the fleet. A job is a rate-limited broadcast. The fleet also remembers up to this number of finished jobs."}, 16, 1, 256),
 		UsersMax: r.Int(knob.Spec{Name: "jobs.users_max", Unit: "users", Risk: knob.Medium,
 			Help: "Maximum number of users that one rate-limited broadcast (job) can address. Their names are written to disk. The node that starts the job temporarily needs about 40 bytes of memory per user."}, 10_000_000, 1, 1_000_000_000),
+		BodyBytes: r.Bytes(knob.Spec{Name: "jobs.body_bytes_max", Risk: knob.Medium,
+			Help: "Maximum body size of POST /v1/jobs, including the list of users. A million UUIDs take 39 MB. A node reads one large job at a time, and needs about five times its size in memory."}, 64<<20, 4<<10, 1<<30),
 	}
 }
 
