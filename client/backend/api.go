@@ -127,6 +127,12 @@ func (a *API) SetFollow(ctx context.Context, user, group string, follow bool) (F
 	return call[Followed](ctx, a, request{method: method, path: []string{"users", user, "groups", group}})
 }
 
+// FollowAll makes a user follow up to 256 further groups in one write. It adds all of them, or none.
+func (a *API) FollowAll(ctx context.Context, user string, groups ...string) (Followed, error) {
+	body := map[string][]string{"groups": append([]string{}, groups...)}
+	return call[Followed](ctx, a, request{method: http.MethodPost, path: []string{"users", user, "groups"}, body: body})
+}
+
 func (a *API) follows(ctx context.Context, method string, path ...string) ([]string, error) {
 	response, err := call[Followed](ctx, a, request{method: method, path: path})
 	return response.Groups, err

@@ -5,13 +5,13 @@ import (
 	"errors"
 	"net/http"
 	"net/url"
-	"path"
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
 	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
+	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
@@ -41,25 +41,80 @@ func (p *Server) answerFollows(w http.ResponseWriter, r *http.Request, user stri
 	answer(w, http.StatusOK, pushdapi.Follows{Groups: p.visibleGroups(access.From(r.Context()), groups, user), UnansweredNodes: unanswered})
 }
 
-func (p *Server) follow(w http.ResponseWriter, r *http.Request, user, group string) {
-	if !p.keeps(w) {
-		return
+// followAll makes a user follow all groups in the body, or none of them.
+func (p *Server) followAll(w http.ResponseWriter, r *http.Request, n names) {
+	var order struct {
+		Groups []string `json:"groups"`
 	}
-	in := r.Method == http.MethodPut
-	var unanswered []string
-	if _, removed := p.broker.Router.Revocations.Removal(user, group); in && removed {
+	limit := p.broker.Knobs.BodyBytes.Get()
+	r.Body = http.MaxBytesReader(w, r.Body, limit)
+	err := readJSON(r, &order)
+	if err == nil {
+		err = checkFollows(access.From(r.Context()), n.user, order.Groups)
+	}
+	switch err.(type) {
+	case nil:
+		p.follow(w, r, n.user, order.Groups, true)
+	case bodyError:
+		refuseBody(w, err, limit)
+	case *message.Error:
+		refuse(w, http.StatusBadRequest, codeOf(err), err.Error())
+	default:
+		access.Refuse(w, err)
+	}
+}
+
+func checkFollows(g *access.Grant, user string, groups []string) error {
+	if groups == nil || len(groups) > store.FollowsMax {
+		return message.BadField("the field groups must list at most %d groups", store.FollowsMax)
+	}
+	for _, group := range groups {
+		switch {
+		case !push.GoodName(group, push.GroupIDMax) || !push.GoodName(user, push.UserIDMax):
+			return message.BadField("group and user names must have 1 to %d bytes of UTF-8 without control characters", push.GroupIDMax)
+		case push.LooksLikePattern(group):
+			return message.BadField("%.60q %s", group, push.NoPattern)
+		}
+		if err := g.NeedGroup(group); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// liftRemovals lifts a user's removals from some groups, and returns the nodes that have not confirmed that.
+func (p *Server) liftRemovals(r *http.Request, user string, groups []string) (unanswered []string, ok bool) {
+	for _, group := range groups {
+		if _, removed := p.broker.Router.Revocations.Removal(user, group); !removed {
+			continue
+		}
 		var lifted pushdapi.Moved
 		text := p.serveItself(r.Context(), http.MethodDelete, "/v1/groups/"+url.PathEscape(group)+"/removals/"+url.PathEscape(user))
 		if json.Unmarshal(text, &lifted) != nil {
+			return nil, false
+		}
+		unanswered = append(unanswered, lifted.UnansweredNodes...)
+	}
+	return unanswered, true
+}
+
+// follow adds follows, or removes a single one.
+func (p *Server) follow(w http.ResponseWriter, r *http.Request, user string, changed []string, in bool) {
+	if !p.keeps(w) {
+		return
+	}
+	var unanswered []string
+	if in {
+		var ok bool
+		if unanswered, ok = p.liftRemovals(r, user, changed); !ok {
 			refuseDisk(w)
 			return
 		}
-		unanswered = lifted.UnansweredNodes
 	}
-	groups, err := p.broker.Follow(r.Context(), user, group, in)
+	groups, err := p.broker.Follow(r.Context(), user, changed, in)
 	var unrecorded error
 	if err == nil && !in {
-		unanswered, unrecorded = p.recordUnfollow(r, user, group)
+		unanswered, unrecorded = p.recordUnfollow(r, user, changed[0])
 	}
 	switch {
 	case errors.Is(err, store.ErrFollows), errors.Is(err, store.ErrOtherShard):
@@ -83,7 +138,7 @@ func (p *Server) spreadFollows(r *http.Request, user string) (unanswered []strin
 	if p.Others == nil || p.broker.Inbox.Spread(r.Context(), user) {
 		return nil
 	}
-	answers, unanswered := p.Others.Ask(r.Context(), "GET "+path.Dir(r.URL.EscapedPath()))
+	answers, unanswered := p.Others.Ask(r.Context(), "GET /v1/users/"+url.PathEscape(user)+"/groups")
 	for node, answer := range answers {
 		if len(answer) == 0 {
 			unanswered = append(unanswered, node)

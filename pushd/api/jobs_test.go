@@ -21,6 +21,10 @@ type records struct {
 func (records) Keeps() bool                  { return true }
 func (records) Drop(context.Context, string) {}
 
+func (records) Follow(_ context.Context, _ string, groups []string, _ bool) ([]string, error) {
+	return groups, nil
+}
+
 func (s records) Get(_ context.Context, key string) ([]byte, uint64, error) {
 	return s.values[key], uint64(len(s.values[key])), nil
 }

@@ -135,7 +135,7 @@ func (p *Server) endFollow(r *http.Request, n names) error {
 	if err != nil || !slices.Contains(groups, n.group) {
 		return err
 	}
-	_, err = p.broker.Follow(r.Context(), n.user, n.group, false)
+	_, err = p.broker.Follow(r.Context(), n.user, []string{n.group}, false)
 	_, unrecorded := p.recordUnfollow(r, n.user, n.group)
 	return cmp.Or(err, unrecorded)
 }

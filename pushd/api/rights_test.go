@@ -27,7 +27,7 @@ type shared struct {
 }
 
 func (shared) Follows(string) []string { return []string{"chat:lobby", "shop:news"} }
-func (s shared) Follow(context.Context, string, string, bool) ([]string, error) {
+func (s shared) Follow(context.Context, string, []string, bool) ([]string, error) {
 	return s.Follows(""), nil
 }
 func (s shared) Following(context.Context, string) ([]string, error) { return s.Follows(""), nil }
@@ -133,6 +133,8 @@ func TestRightsOfEveryRoute(t *testing.T) {
 		{"DELETE /v1/users/{user}/tokens", "", "", "only-kick shop shop-users"},
 		{"PUT /v1/users/{user}/tokens", "", "", "only-kick shop shop-users"},
 		{"DELETE /v1/groups/{group}/removals/{user}", "", "", "only-groups shop"},
+		{"POST /v1/users/{user}/groups", "", `{"groups":["shop:news"]}`, "only-groups shop"},
+		{"POST /v1/users/{user}/groups", "", `{"groups":["shop:news","chat:lobby"]}`, "only-groups"},
 		{"GET /v1/users/{user}/groups", "", "", "read only-users shop shop-users"},
 		{"PUT /v1/users/{user}/groups/{group}", "", "", "only-groups shop"},
 		{"DELETE /v1/users/{user}/groups/{group}", "", "", "only-groups shop"},

@@ -69,8 +69,11 @@ func (p *Server) routes() []route {
 		{"DELETE", "/v1/users/{user}/tokens", keeperapi.CallKick, p.revokeTokens},
 		{"PUT", "/v1/users/{user}/tokens", keeperapi.CallKick, p.restoreTokens},
 		{"GET", "/v1/users/{user}/groups", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, n names) { p.serveFollows(w, r, n.user) }},
-		{"PUT", "/v1/users/{user}/groups/{group}", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.follow(w, r, n.user, n.group) }},
-		{"DELETE", "/v1/users/{user}/groups/{group}", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.follow(w, r, n.user, n.group) }},
+		{"POST", "/v1/users/{user}/groups", keeperapi.CallGroups, p.followAll},
+		{"PUT", "/v1/users/{user}/groups/{group}", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.follow(w, r, n.user, []string{n.group}, true) }},
+		{"DELETE", "/v1/users/{user}/groups/{group}", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) {
+			p.follow(w, r, n.user, []string{n.group}, false)
+		}},
 		{"GET", "/v1/groups/{group}/messages", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.serveHistory(w, r, n.group, true) }},
 		{"GET", "/v1/groups/{group}/members", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.serveMembers(w, r, n.group) }},
 		{"PUT", "/v1/groups/{group}/members/{user}", keeperapi.CallGroups, p.addMember},

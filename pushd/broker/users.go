@@ -120,14 +120,14 @@ func (p *Broker) HasStore() bool {
 	return p.Inbox != nil && (p.Inbox.Keeps() || p.ExpectsStore != nil && p.ExpectsStore())
 }
 
-// Follow adds a durable subscription or removes it, and returns all groups that the user follows. It needs a store.
+// Follow adds durable subscriptions or removes them, and returns all groups that the user follows. It needs a store.
 // The error is store.ErrFollows or store.ErrUnavailable.
-func (p *Broker) Follow(ctx context.Context, user, group string, in bool) ([]string, error) {
-	groups, err := p.Inbox.Follow(ctx, user, group, in)
+func (p *Broker) Follow(ctx context.Context, user string, groups []string, in bool) ([]string, error) {
+	all, err := p.Inbox.Follow(ctx, user, groups, in)
 	if err == nil {
 		p.Joined(user)
 	}
-	return groups, err
+	return all, err
 }
 
 // RefreshFollows waits until a user's connections reflect a Follow on another node.
@@ -135,7 +135,7 @@ func (p *Broker) RefreshFollows(ctx context.Context, user string) error {
 	if len(p.Router.Sessions(user)) == 0 {
 		return nil
 	}
-	_, err := p.Follow(ctx, user, "", false) // changes nothing, and waits until this node is up to date
+	_, err := p.Follow(ctx, user, nil, false) // changes nothing, and waits until this node is up to date
 	return err
 }
 

@@ -13,6 +13,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"sync/atomic"
 
@@ -76,9 +77,9 @@ type Writer interface {
 	// Write begins to store a message, and Events.Settled reports the outcome. It is false if the
 	// store cannot take it now: try again.
 	Write(*Write) bool
-	// Follow adds a group to a user's follows or removes it, and returns all of them.
+	// Follow adds groups to a user's follows or removes them, all in one write, and returns all follows.
 	// The error is ErrFollows, ErrOtherShard or ErrUnavailable.
-	Follow(ctx context.Context, user, group string, in bool) ([]string, error)
+	Follow(ctx context.Context, user string, groups []string, in bool) ([]string, error)
 	// Following returns the groups that any user follows, with every change that was confirmed before.
 	Following(ctx context.Context, user string) ([]string, error)
 }
@@ -242,4 +243,14 @@ func Hash(name []byte) uint64 {
 		h = (h ^ uint64(c)) * 1099511628211
 	}
 	return h
+}
+
+// ChangedFollows returns the groups that Writer.Follow adds to a user's follows or removes from them, each once.
+func ChangedFollows(follows, groups []string, in bool) (changed []string) {
+	for _, group := range groups {
+		if in != slices.Contains(follows, group) && !slices.Contains(changed, group) {
+			changed = append(changed, group)
+		}
+	}
+	return changed
 }

@@ -212,7 +212,7 @@ export interface FullServerApi extends ServerApi {
   readonly setFollow: (user: string, group: string, follow: boolean) => Promise<Followed>;
 }
 
-/** The calls that take something back. They are a type of their own for the same reason. */
+/** The calls that take something back, and `followAll`. They are a type of their own for the same reason. */
 export interface RevokingServerApi extends FullServerApi {
   /** Says that a user's rights have changed. The nodes refuse the user's earlier tokens, and the user's clients reconnect with new ones. */
   readonly revokeTokens: (user: string) => Promise<Kicked>;
@@ -226,6 +226,8 @@ export interface RevokingServerApi extends FullServerApi {
   readonly erase: (...users: string[]) => Promise<Erased>;
   /** Reports how far deleted data is gone from the disks. */
   readonly wiped: () => Promise<Wiped>;
+  /** Makes a user follow up to 256 further groups in one write. It adds all of them, or none. */
+  readonly followAll: (user: string, groups: string[]) => Promise<Followed>;
 }
 
 /** The call for clients with a `reportUrl`. It is a type of its own for the same reason. */
@@ -325,6 +327,7 @@ export function serverApi(nodes: string | string[], options: Options = {}): Repo
     follow: (user, group) => follows("PUT", "users", user, "groups", group),
     unfollow: (user, group) => follows("DELETE", "users", user, "groups", group),
     setFollow: (user, group, follow) => call(follow ? "PUT" : "DELETE", ["users", user, "groups", group]),
+    followAll: (user, groups) => call("POST", ["users", user, "groups"], {}, { groups }),
     userMessages: (user, after) => call("GET", ["users", user, "messages"], { after }),
     groupMessages: (group, after) => call("GET", ["groups", group, "messages"], { after }),
     backlog: n => call("GET", ["inbox"], { n }),

@@ -93,6 +93,7 @@ test("setFollow returns the nodes that did not respond", async () => {
   const api = serverApi("http://node", { fetch: (_, init) => Promise.resolve(Response.json({ groups: [init?.method], unanswered_nodes: ["gw-2"] })) });
   assert.deepEqual(await api.setFollow("ann", "news", true), { groups: ["PUT"], unanswered_nodes: ["gw-2"] });
   assert.deepEqual((await api.setFollow("ann", "news", false)).groups, ["DELETE"]);
+  assert.deepEqual((await api.followAll("ann", ["news"])).groups, ["POST"]);
 });
 
 test("serverApi moves on to the next address, and repeats only what is safe to repeat", async () => {

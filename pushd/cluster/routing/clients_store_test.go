@@ -55,7 +55,7 @@ func (s *modelStore) oldest() uint64 {
 }
 
 func (s *modelStore) follow(user, group string) {
-	must(s.Follow(context.Background(), user, group, true))
+	must(s.Follow(context.Background(), user, []string{group}, true))
 }
 
 func (s *modelStore) answer(a store.Ask) *store.Batch {

@@ -34,7 +34,7 @@ func TestSweepsComeByThemselvesAndFinishAnInterruptedErasure(t *testing.T) {
 	}
 	node.Store("bob", "", `"data":1}`)
 	node.Store("ann", "", `"data":1}`)
-	if _, err := node.Follow(t.Context(), "ann", "room", true); err != nil {
+	if _, err := node.Follow(t.Context(), "ann", []string{"room"}, true); err != nil {
 		t.Fatal(err)
 	}
 	late := revocation.DeletionOfAll(false, "bob")

@@ -67,7 +67,7 @@ func TestReadsIncludeConfirmedFollowsAndAcknowledgements(t *testing.T) {
 	nodes := openOnEachReplica(t, func(*inboxtest.Config) {})
 	for i := range 300 {
 		user, writer, reader := fmt.Sprint("user", i), nodes[i%3], nodes[i/3%3]
-		if _, err := writer.Follow(t.Context(), user, "room", true); err != nil {
+		if _, err := writer.Follow(t.Context(), user, []string{"room"}, true); err != nil {
 			t.Fatal(err)
 		}
 		if groups, err := reader.Following(t.Context(), user); err != nil || len(groups) != 1 {

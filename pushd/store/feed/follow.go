@@ -14,22 +14,22 @@ import (
 )
 
 // Follow implements store.Writer.
-func (n *node) Follow(ctx context.Context, user, group string, in bool) ([]string, error) {
+func (n *node) Follow(ctx context.Context, user string, groups []string, in bool) ([]string, error) {
 	ctx, cancel := context.WithTimeout(ctx, n.client.Knobs.Timeout.Get())
 	defer cancel()
 	for !n.log.Ready() && ctx.Err() == nil {
 		streams.Sleep(ctx, streams.ReadyPoll)
 	}
-	groups, seq, err := n.writeFollow(ctx, user, group, in)
+	all, seq, err := n.writeFollow(ctx, user, groups, in)
 	if err != nil {
 		return nil, err
 	}
-	return groups, n.awaitApplied(ctx, user, seq)
+	return all, n.awaitApplied(ctx, user, seq)
 }
 
 // writeFollow changes a user's record with a compare-and-swap, and returns its groups and position. The calls
 // on one node take turns, because n competing calls would need up to n*n/2 attempts.
-func (n *node) writeFollow(ctx context.Context, user, group string, in bool) ([]string, uint64, error) {
+func (n *node) writeFollow(ctx context.Context, user string, groups []string, in bool) ([]string, uint64, error) {
 	unlock, err := n.writing.lock(ctx, user)
 	if err != nil {
 		return nil, 0, errors.Join(store.ErrUnavailable, err)
@@ -40,19 +40,24 @@ func (n *node) writeFollow(ctx context.Context, user, group string, in bool) ([]
 		if err != nil {
 			return nil, 0, errors.Join(store.ErrUnavailable, err)
 		}
+		changed := store.ChangedFollows(record.Groups, groups, in)
 		switch {
-		case in == slices.Contains(record.Groups, group):
+		case len(changed) == 0:
 			return record.Groups, seq, nil
 		case !in:
-			record.Remove(group)
-		case len(record.Groups) >= store.FollowsMax:
+			for _, group := range changed {
+				record.Remove(group)
+			}
+		case len(record.Groups)+len(changed) > store.FollowsMax:
 			return nil, 0, store.ErrFollows
 		default:
 			since, err := n.beginFollow(ctx, user)
 			if err != nil {
 				return nil, 0, errors.Join(store.ErrUnavailable, err)
 			}
-			record.Add(group, since)
+			for _, group := range changed {
+				record.Add(group, since)
+			}
 		}
 		data, _ := json.Marshal(record)
 		ack, err := n.client.JS.Publish(ctx, streams.FollowsSubject(user), data, jetstream.WithExpectLastSequencePerSubject(seq))

@@ -22,7 +22,7 @@ func TestFollow(t *testing.T) {
 	x, y := inboxtest.Open(t, s), inboxtest.Open(t, s)
 	follow := func(b *inboxtest.Node, group string, in bool) {
 		t.Helper()
-		if _, err := b.Follow(t.Context(), "alice", group, in); err != nil {
+		if _, err := b.Follow(t.Context(), "alice", []string{group}, in); err != nil {
 			t.Error(err)
 		}
 	}
@@ -53,11 +53,11 @@ func TestFollow(t *testing.T) {
 func TestFollowHasABound(t *testing.T) {
 	x := inboxtest.Open(t, inboxtest.NewServer(t))
 	for i := range store.FollowsMax {
-		if _, err := x.Follow(t.Context(), "u", fmt.Sprint(i), true); err != nil {
+		if _, err := x.Follow(t.Context(), "u", []string{fmt.Sprint(i)}, true); err != nil {
 			t.Fatal(err)
 		}
 	}
-	if _, err := x.Follow(t.Context(), "u", "more", true); err != store.ErrFollows {
+	if _, err := x.Follow(t.Context(), "u", []string{"more"}, true); err != store.ErrFollows {
 		t.Errorf("one too many: %v", err)
 	}
 }
@@ -73,7 +73,7 @@ func TestFollowOvertakenByAMessageIsLate(t *testing.T) {
 	busy := forward.Activity{Group: forward.KeyOf(true, []byte("busy")), Seq: 1, StoredAt: time.Now().Add(time.Hour).UnixNano()}
 	y.Log.AcceptFrame(&forward.Frame{Activity: []forward.Activity{busy}})
 	for _, group := range []string{"silent", "busy"} {
-		if _, err := x.Follow(t.Context(), "u", group, true); err != nil {
+		if _, err := x.Follow(t.Context(), "u", []string{group}, true); err != nil {
 			t.Fatal(err)
 		}
 		if got := <-late; got != (group == "busy") {
@@ -85,7 +85,7 @@ func TestFollowOvertakenByAMessageIsLate(t *testing.T) {
 func TestFollowerReadsNothingFromBeforeTheFollow(t *testing.T) {
 	x := inboxtest.Open(t, inboxtest.NewServer(t))
 	follow := func(group string, in bool) {
-		if _, err := x.Follow(t.Context(), "u", group, in); err != nil {
+		if _, err := x.Follow(t.Context(), "u", []string{group}, in); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -112,7 +112,7 @@ func TestFollowsAreCompatibleWithRelease040(t *testing.T) {
 	if _, err := x.Client.Append(t.Context(), streams.FollowsSubject("u"), []byte(`{"groups":["released"]}`)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := x.Follow(t.Context(), "u", "new", true); err != nil {
+	if _, err := x.Follow(t.Context(), "u", []string{"new"}, true); err != nil {
 		t.Fatal(err)
 	}
 	x.Expect(x.FetchFollowed("u", int64(start), "released", "new"), "a")

@@ -181,7 +181,7 @@ func TestGatewayKeepsOnlyTheFollowsOfItsUsers(t *testing.T) {
 	f := newFleet(t, "f", "gateway")
 	follow := func(x *member, user, group string) {
 		t.Helper()
-		if _, err := x.Follow(t.Context(), user, group, true); err != nil {
+		if _, err := x.Follow(t.Context(), user, []string{group}, true); err != nil {
 			t.Fatal(err)
 		}
 	}
@@ -216,7 +216,7 @@ func TestSpreadAsksOnlyGatewaysWithTheUser(t *testing.T) {
 	with := f.open("with", func(c *inboxtest.Config) { c.Joined = func(string) { joined[0].Add(1) } })
 	writer := f.open("writer")
 	with.subscribe(false, "u")
-	if _, err := writer.Follow(t.Context(), "u", "g", true); err != nil {
+	if _, err := writer.Follow(t.Context(), "u", []string{"g"}, true); err != nil {
 		t.Fatal(err)
 	}
 	if writer.Feed.Spread(t.Context(), "u") {

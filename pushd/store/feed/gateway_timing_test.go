@@ -43,7 +43,7 @@ func BenchmarkFleet(b *testing.B) {
 		}
 		measure("message", func(i int) { f.send(all[2], false, "u", fmt.Sprintf("%8d%s", i, strings.Repeat(".", 192))) })
 		measure("follow", func(i int) {
-			if _, err := all[2].Follow(b.Context(), "u", "g", i%2 == 0); err != nil || !all[2].Feed.Spread(b.Context(), "u") {
+			if _, err := all[2].Follow(b.Context(), "u", []string{"g"}, i%2 == 0); err != nil || !all[2].Feed.Spread(b.Context(), "u") {
 				b.Fatal("the change has not reached the user's gateway alone: ", err)
 			}
 		})

@@ -21,7 +21,7 @@ func TestFollowsOnOneNodeDoNotConflict(t *testing.T) {
 	var all sync.WaitGroup
 	for i := range follows {
 		all.Go(func() {
-			if _, err := x.Follow(t.Context(), "alice", fmt.Sprint(i), true); err != nil {
+			if _, err := x.Follow(t.Context(), "alice", []string{fmt.Sprint(i)}, true); err != nil {
 				t.Error(err)
 			}
 		})

@@ -83,7 +83,7 @@ type Feed interface {
 	Forwarder() string
 	WhenSubscribed(a store.Ask, read func(store.Ask) bool) bool
 
-	Follow(ctx context.Context, user, group string, in bool) ([]string, error)
+	Follow(ctx context.Context, user string, groups []string, in bool) ([]string, error)
 	Follows(user string) []string
 	FollowsKnown(user string) bool
 	Spread(ctx context.Context, user string) bool

@@ -150,7 +150,7 @@ func BenchmarkFollow(b *testing.B) {
 	before := heap()
 	b.ResetTimer()
 	for i := range b.N {
-		if _, err := x.Follow(b.Context(), fmt.Sprint("user-", i), "news", true); err != nil {
+		if _, err := x.Follow(b.Context(), fmt.Sprint("user-", i), []string{"news"}, true); err != nil {
 			b.Fatal(err)
 		}
 	}

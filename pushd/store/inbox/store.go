@@ -32,8 +32,8 @@ func (b *Inbox) FollowsKnown(user string) bool { return b.Feed.FollowsKnown(user
 func (b *Inbox) Write(w *store.Write) bool { return b.Writer.Write(w) }
 
 // Follow implements store.Writer.
-func (b *Inbox) Follow(ctx context.Context, user, group string, in bool) ([]string, error) {
-	return b.Feed.Follow(ctx, user, group, in)
+func (b *Inbox) Follow(ctx context.Context, user string, groups []string, in bool) ([]string, error) {
+	return b.Feed.Follow(ctx, user, groups, in)
 }
 
 // Following implements store.Writer. It asks the leader, because the node's own table can lack the newest change.

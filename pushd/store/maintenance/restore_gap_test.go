@@ -46,7 +46,7 @@ func TestFollowsOfAYoungerStoreAreRestored(t *testing.T) {
 	x := inboxtest.Open(t, inboxtest.NewServer(t))
 	younger := inboxtest.Open(t, inboxtest.NewServer(t))
 	follow := func(user string) {
-		if _, err := younger.Follow(t.Context(), user, "news", true); err != nil {
+		if _, err := younger.Follow(t.Context(), user, []string{"news"}, true); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -131,7 +131,7 @@ func TestRestoreKeepsTheStartOfAFollow(t *testing.T) {
 	t.Parallel()
 	old := inboxtest.Open(t, inboxtest.NewServer(t))
 	old.StoreToGroup("news", "before")
-	if _, err := old.Follow(t.Context(), "ann", "news", true); err != nil {
+	if _, err := old.Follow(t.Context(), "ann", []string{"news"}, true); err != nil {
 		t.Fatal(err)
 	}
 	old.StoreToGroup("news", "after")

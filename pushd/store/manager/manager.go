@@ -314,9 +314,9 @@ func (r *Manager) Follows(user string) []string {
 }
 
 // Follow is inbox.Inbox.Follow.
-func (r *Manager) Follow(ctx context.Context, user, group string, in bool) ([]string, error) {
+func (r *Manager) Follow(ctx context.Context, user string, groups []string, in bool) ([]string, error) {
 	if b := r.Await(ctx); b != nil {
-		return b.Follow(ctx, user, group, in)
+		return b.Follow(ctx, user, groups, in)
 	}
 	return nil, store.ErrUnavailable
 }

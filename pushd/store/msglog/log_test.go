@@ -48,7 +48,7 @@ func TestALostStoreIsMadeAnew(t *testing.T) {
 	s := inboxtest.NewServer(t)
 	x := inboxtest.Open(t, s)
 	follow := func(group string) {
-		x.Await("a follower", func() bool { _, err := x.Follow(t.Context(), "u", group, true); return err == nil })
+		x.Await("a follower", func() bool { _, err := x.Follow(t.Context(), "u", []string{group}, true); return err == nil })
 	}
 	follow("a")
 	follow("b")

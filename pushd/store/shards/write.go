@@ -3,6 +3,7 @@ package shards
 import (
 	"context"
 	"maps"
+	"slices"
 	"sync"
 	"time"
 
@@ -22,18 +23,18 @@ func (s *Store) Write(w *store.Write) bool {
 
 // Follow implements store.Writer. It waits while the prefix of the user or group is being moved, and
 // refuses to add a group of another shard with store.ErrOtherShard.
-func (s *Store) Follow(ctx context.Context, user, group string, in bool) ([]string, error) {
+func (s *Store) Follow(ctx context.Context, user string, groups []string, in bool) ([]string, error) {
 	for end := time.Now().Add(s.Patience()); ctx.Err() == nil && time.Now().Before(end); time.Sleep(pollEvery) {
 		done, l := s.follows.begin(), s.Layout()
 		switch {
-		case l.holds(user) || l.holds(group):
+		case l.holds(user) || slices.ContainsFunc(groups, l.holds):
 			done()
-		case in && l.ShardOf(user) != l.ShardOf(group):
+		case in && slices.ContainsFunc(groups, func(group string) bool { return l.ShardOf(group) != l.ShardOf(user) }):
 			done()
 			return nil, store.ErrOtherShard
 		default:
 			defer done()
-			return l.of(user).Follow(ctx, user, group, in)
+			return l.of(user).Follow(ctx, user, groups, in)
 		}
 	}
 	return nil, store.ErrUnavailable

@@ -157,27 +157,27 @@ func (m *Memory) Following(_ context.Context, user string) ([]string, error) {
 }
 
 // Follow implements store.Writer.
-func (m *Memory) Follow(_ context.Context, user, group string, in bool) ([]string, error) {
+func (m *Memory) Follow(_ context.Context, user string, groups []string, in bool) ([]string, error) {
 	m.writing.Lock()
 	defer m.writing.Unlock()
-	groups, change := m.Follows(user), store.FollowChange{User: user}
-	switch at := slices.Index(groups, group); {
-	case in == (at >= 0):
-		return groups, nil
+	all, change := m.Follows(user), store.FollowChange{User: user}
+	switch changed := store.ChangedFollows(all, groups, in); {
+	case len(changed) == 0:
+		return all, nil
 	case !in:
-		groups, change.Out = slices.Delete(groups, at, at+1), []string{group}
-	case len(groups) >= store.FollowsMax:
+		all, change.Out = slices.DeleteFunc(all, func(group string) bool { return slices.Contains(changed, group) }), changed
+	case len(all)+len(changed) > store.FollowsMax:
 		return nil, store.ErrFollows
 	default:
-		groups, change.In = append(groups, group), []string{group}
+		all, change.In = append(all, changed...), changed
 	}
 	m.mu.Lock()
-	if m.follows[user] = slices.Clone(groups); in && m.acks[store.GroupsOf(user)] == 0 {
+	if m.follows[user] = slices.Clone(all); in && m.acks[store.GroupsOf(user)] == 0 {
 		m.acks[store.GroupsOf(user)] = m.end()
 	}
 	m.mu.Unlock()
 	if m.events.Followed != nil {
 		m.events.Followed(change)
 	}
-	return groups, nil
+	return all, nil
 }

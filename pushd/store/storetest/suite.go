@@ -217,7 +217,7 @@ func checkPastEnd(s *subject) {
 func checkFollows(s *subject) {
 	follow := func(group string, in bool, want ...string) {
 		s.Helper()
-		got, err := s.store.Follow(s.Context(), "u", group, in)
+		got, err := s.store.Follow(s.Context(), "u", []string{group}, in)
 		listed, listErr := s.store.Following(s.Context(), "u")
 		if err != nil || listErr != nil || !slices.Equal(got, want) || !slices.Equal(listed, want) || !slices.Equal(s.store.Follows("u"), want) {
 			s.Fatalf("follows %q, %v; listed as %q, %v; want %q", got, err, listed, listErr, want)
@@ -233,7 +233,7 @@ func checkFollows(s *subject) {
 	s.expectEvents("true a before 0 0", "u[a] []", "u[b] []", "u[] [b]", "true a after 0 0")
 	s.expect(store.Ask{To: store.GroupsOf("u"), All: []string{"a"}, Floor: true}, false, "after")
 	for i := range store.FollowsMax {
-		if _, err := s.store.Follow(s.Context(), "u", fmt.Sprint(i), true); (i == store.FollowsMax-1) != errors.Is(err, store.ErrFollows) {
+		if _, err := s.store.Follow(s.Context(), "u", []string{fmt.Sprint(i)}, true); (i == store.FollowsMax-1) != errors.Is(err, store.ErrFollows) {
 			s.Fatalf("group %d: %v", i+2, err)
 		}
 	}
