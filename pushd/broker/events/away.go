@@ -85,7 +85,7 @@ func (f *Feed) leave() {
 
 func (f *Feed) notePresence(n name, there bool, at time.Time) {
 	kind, key := n.words(there)
-	f.note(kind, at, field(nil, key, n.text))
+	f.note(n.text, kind, at, field(nil, key, n.text))
 	if f.Fleet != nil && !n.group && !f.Fleet(n.text, there) {
 		f.order = max(f.order+1, uint64(time.Now().UnixMicro()))
 		f.noteInFleet(n.text, there, f.order)
@@ -101,7 +101,7 @@ func (f *Feed) InFleet(user string, online bool, order uint64) {
 
 func (f *Feed) noteInFleet(user string, online bool, order uint64) {
 	kind, key := name{text: user}.words(online)
-	f.note("fleet."+kind, time.Now(), strconv.AppendUint(append(field(nil, key, user), `,"order":`...), order, 10))
+	f.note(user, "fleet."+kind, time.Now(), strconv.AppendUint(append(field(nil, key, user), `,"order":`...), order, 10))
 }
 
 // Leaving returns the users without a connection who are not reported as offline yet.

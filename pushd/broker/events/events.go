@@ -1,6 +1,6 @@
 // Package events tells a back end what happens on a node: who comes and goes, what
 // clients send, what they have acknowledged. It gathers events into numbered requests
-// and sends them one after the other, as Standard Webhooks, until each was taken.
+// and sends them in order, as Standard Webhooks, until each was taken.
 // What waits is bounded; what finds no room uses up its number and is counted.
 package events
 
@@ -10,6 +10,7 @@ import (
 	"crypto/rand"
 	"encoding/json"
 	"errors"
+	"hash/maphash"
 	"log/slog"
 	"net/http"
 	"strconv"
@@ -44,7 +45,7 @@ const (
 
 // Config is what New needs.
 type Config struct {
-	Target           // in a Feed, owned by the sender
+	Target           // in a Feed, only the sender of the first request changes it, under the lock
 	App       string // whose events it takes; "" for those of all others
 	Node      string
 	Epoch     string // of this start of the node
@@ -64,6 +65,8 @@ type Feed struct {
 	Config
 	to      string // URL for people, without its password
 	sender  *webhook.Sender
+	serial  bool           // the sender takes one request at a time
+	seed    maphash.Seed   // of the lanes
 	left    chan struct{}  // holds one when somebody has left
 	running sync.WaitGroup // of watch
 	ctx     context.Context
@@ -79,7 +82,7 @@ type Feed struct {
 	away    away
 	queue   *webhook.Queue
 
-	sending bool          // a request is under way
+	sending bool          // the first request, or one that was set aside, is under way
 	retry   webhook.Retry // of the first request in waiting
 	retryAt time.Time
 
@@ -96,6 +99,9 @@ type request struct {
 	at     time.Time
 	closed bool // it is, or was, on its way
 	part   bool // of a request that was split
+	lane   lane
+	beside bool // it is under way beside the first request
+	failed bool // in that attempt
 
 	refused, retry time.Time // when it was set aside, and its next try; zero if it was not
 }
@@ -104,7 +110,7 @@ func (f *Feed) epochOf(r *request) string { return cmp.Or(r.epoch, f.Epoch) }
 
 // New makes a feed; Start starts it. The target must have been loaded.
 func New(c Config) *Feed {
-	f := &Feed{Config: c, wanted: c.Target, left: make(chan struct{}, 1)}
+	f := &Feed{Config: c, wanted: c.Target, seed: maphash.MakeSeed(), left: make(chan struct{}, 1)}
 	f.useTarget(c.Target)
 	f.ctx, f.end = context.WithCancel(context.Background())
 	f.queue = webhook.NewQueue(f.ctx, &f.mu, f.nextRequest, c.Log)
@@ -117,7 +123,7 @@ func (f *Feed) Start() {
 	f.mu.Lock()
 	f.on = true
 	if f.seq == 0 {
-		f.add("node.started", time.Now(), nil)
+		f.add(allLanes, "node.started", time.Now(), nil)
 	}
 	f.queue.SetState(webhook.Serving)
 	f.mu.Unlock()
@@ -155,7 +161,7 @@ func (f *Feed) Up(from Sender, data, ref []byte) error {
 		f.queue.Busy++
 		return ErrBusy
 	}
-	f.add("up", time.Now(), text)
+	f.add(f.laneOf(cmp.Or(cmp.Or(from.Users...), from.Conn)), "up", time.Now(), text)
 	return nil
 }
 
@@ -163,18 +169,18 @@ func (f *Feed) Up(from Sender, data, ref []byte) error {
 func (f *Feed) Acked(user string, seq uint64) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.note("ack", time.Now(), strconv.AppendUint(append(field(nil, "user", user), `,"acked":`...), seq, 10))
+	f.note(user, "ack", time.Now(), strconv.AppendUint(append(field(nil, "user", user), `,"acked":`...), seq, 10))
 }
 
-// note adds an event of the kind that gives way to what clients send.
-func (f *Feed) note(kind string, at time.Time, text []byte) {
+// note adds an event of the kind that gives way to what clients send. name is its user or group.
+func (f *Feed) note(name, kind string, at time.Time, text []byte) {
 	switch {
 	case !f.on || f.gone:
 	case !f.queue.Fits(len(text), f.Knobs.Bytes.Get()/2):
 		f.seq++
 		f.queue.Dropped[DropFull]++
 	default:
-		f.add(kind, at, text)
+		f.add(f.laneOf(name), kind, at, text)
 	}
 }
 
@@ -186,15 +192,12 @@ func field(text []byte, key, value string) []byte {
 
 const timeForm = "2006-01-02T15:04:05.000Z"
 
-// add puts an event behind all others.
-func (f *Feed) add(kind string, at time.Time, more []byte) {
+// add puts an event behind all others of its lane, and returns its request.
+func (f *Feed) add(l lane, kind string, at time.Time, more []byte) *request {
 	f.seq++
-	var r *request
-	if n := len(f.waiting); n > 0 {
-		r = f.waiting[n-1]
-	}
-	if r == nil || r.closed || len(r.text)+len(more) > bodySize {
-		r = &request{id: rand.Text(), at: time.Now()}
+	r := f.lastIn(l)
+	if r == nil || r.closed || r.lane != l || len(r.text)+len(more) > bodySize {
+		r = &request{id: rand.Text(), at: time.Now(), lane: l}
 		f.waiting = append(f.waiting, r)
 	}
 	before := len(r.text)
@@ -210,6 +213,7 @@ func (f *Feed) add(kind string, at time.Time, more []byte) {
 	if r.events == 1 || len(r.text) >= bodySize {
 		f.queue.Dispatch()
 	}
+	return r
 }
 
 func rouse(c chan struct{}) {
@@ -259,7 +263,7 @@ func (f *Feed) finish() uint64 {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.on && !f.gone {
-		f.add("node.stopped", time.Now(), nil)
+		f.add(allLanes, "node.stopped", time.Now(), nil)
 	}
 	f.on = false
 	if f.queue.State() == webhook.Serving {

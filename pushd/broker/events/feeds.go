@@ -89,7 +89,7 @@ func (s *Feeds) add(app string, t Target) *Feed {
 	f.queue.Busy = former.stats.Busy
 	maps.Copy(f.queue.Dropped, former.stats.Dropped)
 	if f.seq > 0 {
-		f.add("node.started", time.Now(), nil)
+		f.add(allLanes, "node.started", time.Now(), nil)
 	}
 	if s.started {
 		f.Start()

@@ -141,7 +141,7 @@ func (f *Feed) TakeOver(record []byte) error {
 }
 
 func (f *Feed) restoreRequest(saved requestRecord) {
-	r := &request{id: saved.id, epoch: saved.epoch, events: saved.events, at: saved.at, text: bytes.Clone(saved.text), refused: saved.refused}
+	r := &request{id: saved.id, epoch: saved.epoch, events: saved.events, at: saved.at, text: bytes.Clone(saved.text), refused: saved.refused, lane: allLanes}
 	r.closed = true // it may have been sent
 	if r.refused.IsZero() {
 		f.waiting = append(f.waiting, r)

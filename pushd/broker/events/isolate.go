@@ -78,7 +78,7 @@ func (f *Feed) split(r *request) bool {
 		return false
 	}
 	part := func(text []byte, events uint32) *request {
-		return &request{id: rand.Text(), epoch: r.epoch, events: events, text: bytes.Clone(text), at: r.at, closed: true, part: true}
+		return &request{id: rand.Text(), epoch: r.epoch, events: events, text: bytes.Clone(text), at: r.at, closed: true, part: true, lane: r.lane}
 	}
 	f.waiting = slices.Replace(f.waiting, 0, 1, part(r.text[:comma], half), part(r.text[comma+1:], r.events-half))
 	f.queue.Bytes -= int64(len(","))

@@ -9,8 +9,19 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/message/webhook"
 )
 
-// nextRequest is the webhook.Order of a feed: one request at a time, and none overtakes a request that has failed.
+// nextRequest is the webhook.Order of a feed: one request of each lane at a time, and none overtakes a request of its
+// lane that has failed.
 func (f *Feed) nextRequest() (send func(), wait time.Duration) {
+	if send, wait = f.nextFirst(); send != nil {
+		return send, 0
+	}
+	send, waitBeside := f.nextBeside()
+	return send, earlier(wait, waitBeside)
+}
+
+func (f *Feed) isClosing() bool { return f.queue.State() == webhook.Closing }
+
+func (f *Feed) nextFirst() (send func(), wait time.Duration) {
 	if f.sending {
 		return nil, 0
 	}
@@ -20,7 +31,7 @@ func (f *Feed) nextRequest() (send func(), wait time.Duration) {
 	}
 	f.sending = true
 	r.closed = true
-	if f.retry.Failures > 0 {
+	if f.retry.Failures > 0 || r.failed && r.refused.IsZero() {
 		f.queue.Retries++
 	}
 	retry := f.retry
@@ -29,11 +40,10 @@ func (f *Feed) nextRequest() (send func(), wait time.Duration) {
 
 // due returns the request to send now; else nil and the time until then, 0 for never.
 func (f *Feed) due() (*request, time.Duration) {
-	closing := f.queue.State() == webhook.Closing
 	if f.retry.Failures > 0 {
 		pause := time.Until(f.retryAt)
 		switch {
-		case closing: // a node that stops does not wait for a back end that fails
+		case f.isClosing(): // a node that stops does not wait for a back end that fails
 			return nil, 0
 		case pause > 0 && !f.retargeted:
 			return nil, pause
@@ -44,8 +54,7 @@ func (f *Feed) due() (*request, time.Duration) {
 		return r, wait
 	}
 	r := f.waiting[0]
-	gathering := len(f.waiting) == 1 && len(r.text) < bodySize && !closing && !r.closed
-	if rest := time.Until(r.at.Add(gather)); rest > 0 && gathering {
+	if rest := f.gathering(r); rest > 0 || r.beside {
 		return nil, rest
 	}
 	return r, 0
@@ -111,23 +120,24 @@ func (f *Feed) stop() {
 
 // attempt sends a request once; nil tells that it was taken.
 func (f *Feed) attempt(r *request) *webhook.Failure {
-	f.adoptTarget()
-	if t, err := f.Load(); err == nil {
-		f.Target = t
-	}
+	t := f.adoptTarget()
+	return f.post(f.sender, t, r)
+}
+
+func (f *Feed) post(sender *webhook.Sender, t Target, r *request) *webhook.Failure {
 	if f.AwaitBackup != nil {
 		f.AwaitBackup(f.ctx)
 	}
-	return f.sender.Post(f.ctx, f.request(r))
+	return sender.Post(f.ctx, f.request(t, r))
 }
 
-func (f *Feed) request(r *request) webhook.Request {
+func (f *Feed) request(t Target, r *request) webhook.Request {
 	node, _ := json.Marshal(f.Node)
 	body := make([]byte, 0, len(r.text)+len(node)+200)
 	body = append(r.at.UTC().AppendFormat(append(body, `{"type":"push.events","timestamp":"`...), timeForm), `","data":{"node":`...)
 	body = append(append(append(append(body, node...), `,"epoch":"`...), f.epochOf(r)...), `","events":[`...)
 	body = append(append(body, r.text...), `]}}`...)
 	at := strconv.FormatInt(time.Now().Unix(), 10)
-	signature := http.Header{"Webhook-Id": {r.id}, "Webhook-Timestamp": {at}, "Webhook-Signature": {sign(f.Secrets, r.id, at, body)}}
-	return webhook.Request{URL: f.URL, Headers: f.Headers, Signature: signature, Body: body}
+	signature := http.Header{"Webhook-Id": {r.id}, "Webhook-Timestamp": {at}, "Webhook-Signature": {sign(t.Secrets, r.id, at, body)}}
+	return webhook.Request{URL: t.URL, Headers: t.Headers, Signature: signature, Body: body}
 }

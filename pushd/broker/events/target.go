@@ -51,23 +51,40 @@ func (f *Feed) retarget(t Target) {
 	}
 }
 
-// adoptTarget is called by the sender before each request.
-func (f *Feed) adoptTarget() {
+// adoptTarget is called by the sender before each request. It returns the target to use.
+func (f *Feed) adoptTarget() Target {
 	f.mu.Lock()
-	t, changed := f.wanted, f.retargeted
+	former, changed := f.sender, f.retargeted
+	if changed {
+		f.useTarget(f.wanted)
+	}
 	f.retargeted = false
 	f.mu.Unlock()
 	if changed {
-		f.sender.Disconnect()
-		f.useTarget(t)
+		former.Disconnect()
 	}
+	t := reloaded(f.Target)
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.Target = t
+	return t
+}
+
+// reloaded returns a target with the present content of its files, or unchanged if they cannot be read.
+func reloaded(t Target) Target {
+	if now, err := t.Load(); err == nil {
+		return now
+	}
+	return t
 }
 
 func (f *Feed) useTarget(t Target) {
 	f.Target, f.to = t, redact.URL(t.URL)
 	transport := f.Transport
-	if u, _ := url.Parse(t.URL); isSubject(u) { // Load has parsed it
+	u, _ := url.Parse(t.URL) // Load has parsed it
+	f.serial = isSubject(u)
+	if f.serial {
 		transport = &subject{}
 	}
-	f.sender = webhook.NewSender(transport, 1)
+	f.sender = webhook.NewSender(transport, requestsMax)
 }

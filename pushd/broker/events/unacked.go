@@ -52,8 +52,7 @@ func (f *Feed) Unacked(user string, seq uint64, tail []byte) (done func() bool, 
 	case f.queue.Bytes > 0 && !f.queue.Fits(len(text), f.Knobs.Bytes.Get()/2):
 		return nil, errFull
 	}
-	f.add("unacked", time.Now(), text)
-	at := f.waiting[len(f.waiting)-1].at
+	at := f.add(f.laneOf(user), "unacked", time.Now(), text).at
 	return func() bool { return f.passed(at) }, nil
 }
 
