@@ -52,15 +52,11 @@ func span(c counts, floor float64, lasting bool) (steps int) {
 }
 
 // fall returns for how many steps the counts have been clearly below the usual count, or 0. spread is how far
-// one count usually is from that.
-func fall(c counts, usual, spread float64, isLevel bool) (steps int) {
+// one count usually is from that; random arrivals have the square root.
+func fall(c counts, usual, spread float64) (steps int) {
 	for steps = len(c); steps >= lastingSteps; steps-- {
 		low := c.last(steps)
-		deviation := max(math.Sqrt(usual), spread) / math.Sqrt(float64(steps)) // of the mean; random arrivals have the first
-		if isLevel {                                                           // whose steps are not independent
-			deviation = max(math.Sqrt(usual/7), spread*0.75)
-		}
-		if slices.Max(low) <= (1-fallShare)*usual && usual-low.mean() > 4*deviation {
+		if slices.Max(low) <= (1-fallShare)*usual && usual-low.mean() > zMin*max(math.Sqrt(usual), spread)/math.Sqrt(float64(steps)) {
 			return steps
 		}
 	}

@@ -17,6 +17,12 @@ const (
 // CriticalShare is the share of an application's users or messages from which an incident is critical.
 const CriticalShare = 0.25
 
+// The shares from which a failure is an incident. Some clients always have the noisy failures.
+const (
+	commonShare = 0.05
+	noisyShare  = 0.1
+)
+
 // effect says what one kind of failure means for users.
 type effect struct {
 	code     string
@@ -41,67 +47,67 @@ func effectOf(kind string) *effect {
 	const connect, publish, top, closed = pushdapi.RequestConnect, pushdapi.RequestPublish, "pushctl top refusals", "pushctl closed -f"
 	switch kind {
 	case connect:
-		return &effect{code: "connects_refused", text: "cannot log in", counted: "connects are refused", next: closed, shareMin: 0.05, beforeLogin: true}
+		return &effect{code: "connects_refused", text: "cannot log in", counted: "connects are refused", next: closed, shareMin: commonShare, beforeLogin: true}
 	case pushdapi.RequestTLS:
-		return &effect{code: "handshakes_failing", text: "cannot connect", counted: "TLS handshakes fail", next: "pushctl closed --reason tls", shareMin: 0.05, beforeLogin: true, symptom: true}
+		return &effect{code: "handshakes_failing", text: "cannot connect", counted: "TLS handshakes fail", next: "pushctl closed --reason tls", shareMin: commonShare, beforeLogin: true, symptom: true}
 	case pushdapi.RequestBlocked:
-		return &effect{code: codeClientsBlocked, text: "are blocked", counted: "clients are blocked", next: closed, shareMin: 0.05, beforeLogin: true}
+		return &effect{code: codeClientsBlocked, text: "are blocked", counted: "clients are blocked", next: closed, shareMin: commonShare, beforeLogin: true}
 	case pushdapi.RequestInvalid:
-		return &effect{code: "requests_invalid", text: "cannot connect", counted: "connections bring no valid request", next: closed, shareMin: 0.1, beforeLogin: true}
+		return &effect{code: "requests_invalid", text: "cannot connect", counted: "connections bring no valid request", next: closed, shareMin: noisyShare, beforeLogin: true}
 	case pushdapi.RequestCORS:
-		return &effect{code: "origin_refused", text: "are on a page that may not read the response", counted: "origins are refused", next: "pushctl status -o wide", shareMin: 0.05, beforeLogin: true}
+		return &effect{code: "origin_refused", text: "are on a page that may not read the response", counted: "origins are refused", next: "pushctl status -o wide", shareMin: commonShare, beforeLogin: true}
 	case pushdapi.RequestSlowLogin:
-		return &effect{code: "attempts_failing", text: "have lately waited for their login or given up", counted: "logins take over 2 s", next: closed, shareMin: 0.1, beforeLogin: true, symptom: true}
+		return &effect{code: "attempts_failing", text: "have lately waited for their login or given up", counted: "logins take over 2 s", next: closed, shareMin: noisyShare, beforeLogin: true, symptom: true}
 	case pushdapi.RequestSubscribe:
-		return &effect{code: "subscribes_refused", text: "cannot subscribe", counted: "subscriptions are refused", next: "pushctl top --by lost", shareMin: 0.05, sudden: true}
+		return &effect{code: "subscribes_refused", text: "cannot subscribe", counted: "subscriptions are refused", next: "pushctl top --by lost", shareMin: commonShare, sudden: true}
 	case pushdapi.RequestCommand:
-		return &effect{code: "commands_refused", text: "cannot send messages or commands", counted: "commands are refused", next: "pushctl timeline", shareMin: 0.05}
+		return &effect{code: "commands_refused", text: "cannot send messages or commands", counted: "commands are refused", next: "pushctl timeline", shareMin: commonShare}
 	case pushdapi.RequestClose:
-		return &effect{code: "failures_rising", text: "are disconnected", counted: "connections are closed", next: closed, shareMin: 0.05}
+		return &effect{code: "failures_rising", text: "are disconnected", counted: "connections are closed", next: closed, shareMin: commonShare}
 	case pushdapi.RequestResume:
-		return &effect{code: "failures_rising", text: "miss messages when they return", counted: "replays are incomplete", next: "pushctl knob list replay", shareMin: 0.05}
+		return &effect{code: "failures_rising", text: "miss messages when they return", counted: "replays are incomplete", next: "pushctl knob list replay", shareMin: commonShare}
 	case pushdapi.RequestStore:
 		return &effect{code: "failures_rising", text: "lose stored messages", counted: "unacknowledged messages are dropped", next: "pushctl inbox", chronic: true}
 	case pushdapi.RequestUnacked:
-		return &effect{code: "failures_rising", text: "do not acknowledge stored messages", counted: "acknowledgements are overdue", next: "pushctl inbox", shareMin: 0.05, chronic: true}
+		return &effect{code: "failures_rising", text: "do not acknowledge stored messages", counted: "acknowledgements are overdue", next: "pushctl inbox", shareMin: commonShare, chronic: true}
 	case pushdapi.RequestDeliver:
-		return &effect{code: "dropping", text: "lose messages", counted: "their queues drop messages", next: "pushctl top --by drops", shareMin: 0.05, sudden: true}
+		return &effect{code: "dropping", text: "lose messages", counted: "their queues drop messages", next: "pushctl top --by drops", shareMin: commonShare, sudden: true}
 	case pushdapi.RequestIsolated:
 		return &effect{code: "dropping", text: "are on a node that is cut off from the fleet", counted: "messages do not arrive", next: "pushctl nodes", sudden: true, symptom: true}
 	case pushdapi.RequestDelay:
-		return &effect{code: "delivery_slow", text: "get messages over 1 s late", counted: "messages wait", next: "pushctl top --by wait", shareMin: 0.05, symptom: true}
+		return &effect{code: "delivery_slow", text: "get messages over 1 s late", counted: "messages wait", next: "pushctl top --by wait", shareMin: commonShare, symptom: true}
 	case pushdapi.RequestLate:
-		return &effect{code: "clients_late", text: "read over 1 s late", counted: "clients are over 1 s behind", next: "pushctl top --group-by client", shareMin: 0.1, symptom: true}
+		return &effect{code: "clients_late", text: "read over 1 s late", counted: "clients are over 1 s behind", next: "pushctl top --group-by client", shareMin: noisyShare, symptom: true}
 
 	case pushdapi.ReportedToken:
-		return &effect{code: kind, text: "get no token", counted: "clients report failures at the stage token", shareMin: 0.05, beforeLogin: true, stated: true}
+		return &effect{code: kind, text: "get no token", counted: "clients report failures at the stage token", shareMin: commonShare, beforeLogin: true, stated: true}
 	case pushdapi.ReportedConnect:
-		return &effect{code: kind, text: "cannot reach the gateway", counted: "clients report failures at the stage connect", next: "pushctl check URL", shareMin: 0.05, beforeLogin: true, stated: true, symptom: true}
+		return &effect{code: kind, text: "cannot reach the gateway", counted: "clients report failures at the stage connect", next: "pushctl check URL", shareMin: commonShare, beforeLogin: true, stated: true, symptom: true}
 	case pushdapi.ReportedSubscribe:
-		return &effect{code: kind, text: "get no subscription token", counted: "clients report failures at the stage subscribe", shareMin: 0.05, sudden: true, stated: true}
+		return &effect{code: kind, text: "get no subscription token", counted: "clients report failures at the stage subscribe", shareMin: commonShare, sudden: true, stated: true}
 	case pushdapi.ReportedHandler:
-		return &effect{code: kind, text: "fail to handle their messages", counted: "clients report failures at the stage handler", next: "pushctl top --group-by client", shareMin: 0.05, sudden: true, stated: true}
+		return &effect{code: kind, text: "fail to handle their messages", counted: "clients report failures at the stage handler", next: "pushctl top --group-by client", shareMin: commonShare, sudden: true, stated: true}
 	case pushdapi.RequestUnverified:
-		return &effect{code: "clients_unverified", text: "may be unserved", counted: "no token or back end vouches for their reports", shareMin: 0.05, sudden: true, stated: true, unproven: true}
+		return &effect{code: "clients_unverified", text: "may be unserved", counted: "no token or back end vouches for their reports", shareMin: commonShare, sudden: true, stated: true, unproven: true}
 
 	case pushdapi.RequestLatePublish:
-		return &effect{code: "backend_late", requests: "messages", of: publish, text: "are published late", counted: "the back end is behind its events", next: "pushctl top tokens", shareMin: 0.05, stated: true}
+		return &effect{code: "backend_late", requests: "messages", of: publish, text: "are published late", counted: "the back end is behind its events", next: "pushctl top tokens", shareMin: commonShare, stated: true}
 	case pushdapi.RequestClock:
-		return &effect{code: "backend_clock", requests: "messages", of: publish, text: "have a doubtful event time", counted: "the back end's clock seems wrong", shareMin: 0.05, stated: true, unproven: true}
+		return &effect{code: "backend_clock", requests: "messages", of: publish, text: "have a doubtful event time", counted: "the back end's clock seems wrong", shareMin: commonShare, stated: true, unproven: true}
 	case publish:
-		return &effect{code: "publishes_refused", requests: "messages", of: publish, text: "are refused", counted: "the server API refuses requests", next: top, shareMin: 0.05}
+		return &effect{code: "publishes_refused", requests: "messages", of: publish, text: "are refused", counted: "the server API refuses requests", next: top, shareMin: commonShare}
 	case pushdapi.RequestAPITLS:
 		return &effect{code: "api_handshakes_failing", requests: "messages", of: publish, text: "do not reach the server API", counted: "TLS handshakes of back ends fail", next: "pushctl timeline"}
 	case pushdapi.RequestSlowPublish:
-		return &effect{code: "attempts_failing", requests: "messages", of: publish, text: "are accepted late or never", counted: "publish requests hang", next: "pushctl stats", shareMin: 0.05, symptom: true}
+		return &effect{code: "attempts_failing", requests: "messages", of: publish, text: "are accepted late or never", counted: "publish requests hang", next: "pushctl stats", shareMin: commonShare, symptom: true}
 	case kindLost:
 		return &effect{code: "dropping", requests: "messages", of: kindEntry, text: "are lost", counted: "messages are dropped", next: "pushctl stats", shareMin: 0.01, symptom: true}
 	case kindDiscard:
 		return &effect{code: "failures_rising", requests: "stored messages", of: kindStored, text: "are deleted unread", counted: "a retention limit deletes messages", next: "pushctl knob list inbox", chronic: true}
 	case pushdapi.RequestWebhook:
-		return &effect{code: "webhooks_lost", requests: "events", of: kind, text: "are lost", counted: "events are dropped", next: "pushctl stats", shareMin: 0.05, symptom: true}
+		return &effect{code: "webhooks_lost", requests: "events", of: kind, text: "are lost", counted: "events are dropped", next: "pushctl stats", shareMin: commonShare, symptom: true}
 	case pushdapi.RequestTest:
-		return &effect{code: "tests_failing", requests: "tests", of: kind, text: "fail", counted: "tests fail", next: "pushctl check", shareMin: 0.05, symptom: true}
+		return &effect{code: "tests_failing", requests: "tests", of: kind, text: "fail", counted: "tests fail", next: "pushctl check", shareMin: commonShare, symptom: true}
 	}
 	return nil
 }

@@ -204,7 +204,7 @@ func isHarmful(e *effect, h harm, isOpen bool) bool {
 		return h.exceeds(openPart * e.shareMin)
 	}
 	now := chance.Share{Part: h.failed, Of: h.of}
-	return h.exceeds(e.shareMin) && (e.requests != "" || now.Z(now.Past(strayPart*max(e.shareMin, 0.05))) >= zMin)
+	return h.exceeds(e.shareMin) && (e.requests != "" || now.Z(now.Past(strayPart*max(e.shareMin, commonShare))) >= zMin)
 }
 
 // contrast points at the nodes themselves if only they refuse logins.

@@ -16,8 +16,6 @@ const (
 	noticesMax   = 8
 )
 
-func isLevel(k key) bool { return k.Kind == kindUsers || k.Kind == kindConnections }
-
 // findFalls compares each success with its usual level.
 func (a *assessment) findFalls() {
 	if a.known < lastingSteps {
@@ -27,15 +25,12 @@ func (a *assessment) findFalls() {
 		if k.Reason != "" || k.Kind == pushdapi.RequestTest {
 			continue
 		}
-		steps := fall(a.of(k).last(a.known), l.Count, l.Spread, isLevel(k))
+		steps := fall(a.of(k).last(a.known), l.Count, l.Spread)
 		if steps == 0 {
 			l.Fell = time.Time{}
 			continue
 		}
 		a.falls[k] = steps
-		if isLevel(k) { // earlier steps only look low, because the history of a lost node is gone
-			steps = min(steps, quietSteps)
-		}
 		if l.Fell.IsZero() {
 			l.Fell = a.ago(steps)
 		}
