@@ -80,7 +80,7 @@ func (a *assessment) noticeFall(k key) {
 	notice := pushdapi.Incident{App: k.App, Since: a.usual[k].Fell}
 	fell := " fell from " + perSecond(a.usualOf(k)) + " to " + perSecond(a.of(k).last(lastingSteps).mean())
 	switch {
-	case k.Kind == kindDelivered && a.falls[key{Kind: kindConnections}] == 0 && a.remaining(k) < (1-fallShare)*a.remaining(key{Kind: kindPublished, App: k.App}):
+	case k.Kind == kindDelivered && a.isBack(key{Kind: kindConnections}) && a.remaining(k) < (1-fallShare)*a.remaining(key{Kind: kindPublished, App: k.App}):
 		notice.Code, notice.Message, notice.Next = codeTrafficChanged, "messages are still published, but deliveries"+fell, "pushctl top groups"
 		notice.Evidence = "compare the names that the back end sends with those of the clients, and check that its message IDs are not duplicates"
 	case k.Kind == pushdapi.RequestPublish && a.remaining(k) <= stoppedShare && !a.takenOver(k):
