@@ -54,3 +54,15 @@ func TestFailingHandlerIsReportedBeforeRunEnds(t *testing.T) {
 		}
 	})
 }
+
+func TestMissingSubscriptionTokenIsReported(t *testing.T) {
+	inWorld(t, Options{OnError: func(error) {}}, func(w *world) {
+		l := w.line()
+		l.hello("")
+		w.Subscribe("room", SubscriptionOptions{Token: func(context.Context) (string, error) { return "", errors.New("secret") }})
+		time.Sleep(19 * time.Second)
+		if sent := strings.Join(l.commands(), ""); strings.Count(sent, `"stage":"subscribe"`) != 1 || strings.Contains(sent, "secret") {
+			t.Errorf("sent %s", sent)
+		}
+	})
+}

@@ -32,7 +32,7 @@ const page = (crowd: Crowd, gateway: string): string => `<!doctype html><link re
   import { connect } from "/index.js";
   ${JSON.stringify(Array.from({ length: crowd.count }, (_, i) => sign(`u${crowd.first + i}`, 3600)))}.forEach((token, i) => {
     connect("http://${crowd.gateway ?? gateway}/connect?client=shop&version=${crowd.version ?? "1"}", {
-      token: () => new Promise(resolve => setTimeout(resolve, ${crowd.slowToken ? "10_000 + 30_000 * (i + 1) / " + crowd.count : 0}, token)),
+      token: () => new Promise(resolve => setTimeout(resolve, ${crowd.slowToken ? `10_000 + 30_000 * (i + 1) / ${crowd.count}` : 0}, token)),
       reportUrl: "/report?user=u" + (${crowd.first} + i), // in place of a session cookie
       onMessage: ({ data }) => ${crowd.version === "2" ? "data.price.toFixed(2)" : "data"},
     });
@@ -90,7 +90,8 @@ class Site {
     }
     const seconds = Math.round((Date.now() - began) / 1000);
     const { stdout } = await promisify(execFile)("../../bin/pushctl", ["--node", this.node.private, "status", "-o", "json"]).catch((failed: unknown) => failed as { stdout: string });
-    const [impact] = (JSON.parse(stdout) as { impacts: [{ users: number; cause: string }] }).impacts;
+    const { impacts: [impact], service } = JSON.parse(stdout) as { impacts: [{ users: number; cause: string }]; service: { users: number; reporting: number } };
+    assert.equal(service.reporting, service.users);
     assert.match(impact.cause, cause);
     this.t.diagnostic(`${code} after ${seconds} s, with ${impact.users} of ${count} users: ${impact.cause}`);
   }

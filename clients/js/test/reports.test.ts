@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { serverApi } from "../src/backend.js";
-import { inWorld, settle, type World } from "./world.js";
+import { connect } from "../src/rooms.js";
+import { inWorld, settle, Socket, type World } from "./world.js";
 
 const never = (): Promise<never> => new Promise(() => undefined);
 const summary = (w: World): string[] => w.reports.map(r => [r["url"], r["stage"], r["reason"], r["token"]].join(" ").trim());
@@ -75,6 +76,21 @@ test("a failing handler is reported over the connection, once in 15 s", inWorld(
     await w.clock.pass(1000);
   }
   assert.deepEqual(w.socket.reports.map(c => [c["type"], c["stage"], c["reason"]].join(" ")), ["report handler error", "report handler error"]);
+}));
+
+test("a subscription token that does not come is reported", inWorld(async w => {
+  class Opened extends Socket {
+    constructor(url: string, protocols: string[]) {
+      super(url, protocols);
+      w.sockets.push(this);
+    }
+  }
+  const push = w.push = connect("https://push.example/connect", { WebSocket: Opened, onError: () => undefined });
+  await w.next();
+  w.socket.hello();
+  push.subscribe("room", { token: never }).ready.catch(() => undefined);
+  await w.clock.pass(11_000);
+  assert.deepEqual(w.socket.reports.map(c => [c["stage"], c["waited_ms"]]), [["subscribe", 10_000]]);
 }));
 
 test("a back end forwards at most 16 reports at once, and never fails", async () => {
