@@ -25,7 +25,7 @@ func TestTemporaryShadowsAreBoundedAndRemoved(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			from := production(t, nodeOptions{pushd: pushd, flags: []string{"--app", "shop"},
-				knobs: []string{"conns.max=190", "stats.closed_max=99", "app.shop.conns_max=7"}})
+				knobs: []string{"conns.max=190", "stats.closed_max=99", "app.shop.conns_max=7", "dedup.entries_max=8192"}})
 			from.crowd(t, "u-", 10, "fast", "ws")
 			c := begin(t, "tee", "run", "--from", from.admin, "--set", "dedup.entries_max=4096", "--set", "user.sessions_max=5", "--report", "none")
 			eventually(t, "the experiment measures", func() bool { return strings.Contains(c.out.String(), "A/B ") || !c.Running() })
@@ -36,7 +36,7 @@ func TestTemporaryShadowsAreBoundedAndRemoved(t *testing.T) {
 			if noted := strings.Contains(c.out.String(), "the temporary shadows run pushd"); noted != (pushd != "") {
 				t.Errorf("the output notes another version: %t\n%s", noted, c.out.String())
 			}
-			control := inspectShadow(t, sockets[0], "190 99 7 131072 64")
+			control := inspectShadow(t, sockets[0], "190 99 7 8192 64")
 			tried := inspectShadow(t, sockets[1], "190 99 7 4096 5")
 			if err := c.Cmd.Process.Signal(signal); err != nil {
 				t.Fatal(err)

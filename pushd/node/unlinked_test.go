@@ -63,7 +63,7 @@ func TestUnlinkedNodeDoesNotAnswerAsIfAlone(t *testing.T) {
 	f("GET", "/v1/users/ann/history", "", incomplete)
 	f("DELETE", "/v1/users/ann/sessions?bar=1m", "", incomplete)
 	f("GET", "/v1/groups/news/members", "", incomplete)
-	f("DELETE", "/v1/groups/news/members/ann", "", incomplete)
+	f("DELETE", "/v1/groups/news/members/ann", "", `"code":"store"`) // the admission must end there
 	f("GET", "/v1/users/ann/messages", "", `"code":"store"`)
 	f("POST", "/v1/send", `{"user":"ann","class":"stored","data":1}`, `"code":"store"`)
 	calls.Wait()

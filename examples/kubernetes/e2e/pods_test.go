@@ -93,13 +93,17 @@ func (k *kubelet) backsUpAndRestores() {
 		k.says(name, want, slices.Concat(c.Command, c.Args, more)...)
 	}
 	k.says("p-keeper-0", "stored", "pushctl", "send", "bob", "from the backup", "--class=stored")
+	k.says("p-keeper-0", "stored", "pushctl", "send", "ann", "from the backup", "--class=stored")
 	k.write(filepath.Join(k.dir, "backups", "fleet.age"), "")
 	job("p-backup", "written", "/var/backups/pushfleet/fleet.age")
 	if out, err := k.exec("p-keeper-0", "pushctl", "erase", "bob").CombinedOutput(); err != nil {
 		k.t.Fatalf("erase: %v\n%s", err, out)
 	}
 	job("p-restore", "restored the backup")
-	k.says("p-keeper-0", "bob", "pushctl", "inbox")
+	k.says("p-keeper-0", "ann", "pushctl", "inbox")
+	if out, err := k.exec("p-keeper-0", "pushctl", "inbox").CombinedOutput(); err != nil || strings.Contains(string(out), "bob") {
+		k.t.Errorf("the restore has brought back an erased user: %v\n%s", err, out)
+	}
 	if !k.objects["CronJob/p-backup"].Spec.Suspend || !k.objects["CronJob/p-restore"].Spec.Suspend {
 		k.t.Error("a CronJob runs by itself although a restore is prepared")
 	}

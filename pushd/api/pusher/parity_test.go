@@ -112,12 +112,14 @@ func banClosesAndKeepsOut(s *scene) {
 	s.want("the user stays out", c == nil || !s.joins(c, "presence-room"))
 }
 
+// A later token or signature admits the user again, so the connection must be older than the removal.
 func removalKeepsOut(s *scene) {
 	s.member()
+	earlier := s.open(shopOrigin)
 	_, err := s.API.RemoveMember(s.t.Context(), "shop:presence-room", "shop:7")
 	s.want("the removal succeeds", err == nil)
 	s.Eventually("the group is empty", func(stats *pushdapi.Stats) bool { return stats.Groups == 0 })
-	s.want("the user stays out", !s.joins(s.open(shopOrigin), "presence-room"))
+	s.want("the user stays out", !s.joins(earlier, "presence-room"))
 }
 
 func onlyListedOriginsConnect(s *scene) {
