@@ -77,7 +77,7 @@ func Gather(user string, answers []*pushdapi.UserInfo) *Whereabouts {
 		delete(silent, node)
 		w.Online = w.Online || there.Online
 		w.BarredSeconds = max(w.BarredSeconds, there.BarredSeconds)
-		if there.Online || there.Replay > 0 || len(there.DroppedBy) > 0 || there.Report != nil {
+		if there.IsKnown() {
 			w.Nodes = append(w.Nodes, there)
 		}
 	}
@@ -99,6 +99,9 @@ func User(w *Whereabouts, now time.Time, wide bool, st Style) []string {
 		}
 		if unanswered += there.Unanswered; there.Replay > 0 {
 			notes = append(notes, fmt.Sprintf("%s buffered on %s for replay", units.Plural(int64(there.Replay), "message"), Safe(name(there.Node))))
+		}
+		if there.Standby != "" {
+			notes = append(notes, fmt.Sprintf("%s holds a second copy of the replay buffer on %s", Safe(there.Standby), Safe(name(there.Node))))
 		}
 		if len(there.DroppedBy) > 0 {
 			notes = append(notes, fmt.Sprintf("dropped on %s before reaching a connection: %s", Safe(name(there.Node)), strings.Join(counts(there.DroppedBy, " "), ", ")))

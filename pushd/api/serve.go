@@ -254,7 +254,7 @@ func (p *Server) serveUser(w http.ResponseWriter, r *http.Request, u string) {
 	info.Node, info.Report = p.Node, p.Outcomes.LastReport(u)
 	info.UnansweredNodes = everywhere(p, r, func(there *pushdapi.UserInfo) {
 		info.Online = info.Online || there.Online
-		if there.Online || there.Replay > 0 || len(there.DroppedBy) > 0 || there.Report != nil {
+		if there.IsKnown() {
 			info.Elsewhere = append(info.Elsewhere, *there)
 		}
 	})

@@ -69,7 +69,7 @@ func (b *batch) deliverToUser(s *message.Message, user *message.Text, msg slab.R
 	b.handles = handles
 	b.retain(msg, len(handles))
 	for _, h := range handles {
-		b.put(h.Loop(), reactor.Item{H: h, Msg: msg, Pos: pos})
+		b.put(h.Loop(), reactor.Item{H: h, Msg: msg, Pos: pos.Pos, Skew: pos.Skew})
 	}
 	if t := b.p.trace.Load(); t != nil {
 		(*t)(user.Val, s, b.source.hop, o, push.DropNone)

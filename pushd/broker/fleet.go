@@ -37,6 +37,8 @@ type Fleet interface {
 	Announce(users, groups []string, done func(confirmed bool)) (waits bool)
 	// Attend reports joins and leaves to the groups' owners; false if this node has never had a peer.
 	Attend([]router.Arrival) bool
+	// StandbyOf returns the node that holds the second copy of a user's replay buffer, or "".
+	StandbyOf(user string) string
 	// SendOrder queues an order on the links to some nodes. A node whose link fails gets it when the link returns.
 	SendOrder(e revocation.Entry, nodes []string)
 }

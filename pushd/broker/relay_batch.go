@@ -48,6 +48,7 @@ func (b *relayBatch) add(body []byte, from routing.Source) message.Outcome {
 		b.p.Router.Logs.Of(s.Group.Val).Interrupt()
 	}
 	if dropped != push.DropNone {
+		b.p.Router.Skipped(s.User.Val, s.Group.Val)
 		return message.Routed
 	}
 	if user == nil {

@@ -17,6 +17,9 @@ import (
 func (p *Broker) User(u string) pushdapi.UserInfo {
 	info := pushdapi.UserInfo{User: u, Replay: p.Router.Held(u), Sessions: []pushdapi.UserConn{}, DroppedBy: p.Refused(u),
 		BarredSeconds: p.Router.Revocations.BarredFor(u).Seconds()}
+	if _, resumes := p.Router.Position(false, u); resumes && p.Fleet != nil {
+		info.Standby = p.Fleet.StandbyOf(u)
+	}
 	for _, h := range p.Router.Connections(u) {
 		row, err := pushdapi.UserConn{ConnRow: pushdapi.ConnRow{Conn: h.String(), User: u}}, error(nil)
 		if p.Sessions != nil {

@@ -78,6 +78,8 @@ type UserInfo struct {
 	// registered: their loop was too busy to tell.
 	Unanswered int `json:"unanswered,omitempty"`
 	Replay     int `json:"replay"` // messages held for resumption
+	// Standby is the node that holds the second copy of the user's replay buffer.
+	Standby string `json:"standby,omitempty"`
 	// BarredSeconds is how long the user is still to stay away.
 	BarredSeconds float64 `json:"barred_seconds,omitempty"`
 	// Revocations are those that have not been lifted, the latest first.
@@ -90,6 +92,11 @@ type UserInfo struct {
 	// Elsewhere is the same of other nodes that know the user.
 	Elsewhere       []UserInfo `json:"elsewhere,omitempty"`
 	UnansweredNodes []string   `json:"unanswered_nodes,omitempty"` // of which nothing is known now
+}
+
+// IsKnown reports whether the node has anything to say about the user.
+func (u *UserInfo) IsKnown() bool {
+	return u.Online || u.Replay > 0 || u.Standby != "" || len(u.DroppedBy) > 0 || u.Report != nil
 }
 
 // History is the answer to GET /v1/groups/{group}/messages and /v1/users/{u}/messages.

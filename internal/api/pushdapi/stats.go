@@ -239,6 +239,10 @@ type Partitions struct {
 	ResendBytesMax int    `json:"resend_bytes_max"` // beyond this, publishers wait
 	Resent         uint64 `json:"resent"`           // messages that were sent again after a failure
 	Markers        int    `json:"markers"`          // users, groups and partitions whose gap waits for an unreachable node
+
+	HeldLogs  int  `json:"held_logs"`  // replay logs and positions that this node holds as the standby of other nodes
+	HeldBytes int  `json:"held_bytes"` // their size
+	NoStandby bool `json:"no_standby"` // no other node can hold this node's replay logs
 }
 
 // Events is the queue of what the back end is to be told; totals are since the start.

@@ -79,3 +79,17 @@ func nearestLimit(v *View) (risk []string) {
 	}
 	return risk
 }
+
+// withoutStandby names the nodes of a fleet whose replay buffers have only one holder.
+func withoutStandby(v *View) (risk []string) {
+	var nodes []string
+	for _, s := range checkedNodes(v) {
+		if s.Partitions != nil && s.Partitions.NoStandby {
+			nodes = append(nodes, s.Node)
+		}
+	}
+	if nodes == nil {
+		return nil
+	}
+	return []string{"no other node holds the replay buffers of " + Names(nodes) + ", so a crash there gives its clients a gap: bring a second node back"}
+}

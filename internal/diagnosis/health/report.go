@@ -63,7 +63,7 @@ type Component struct {
 // Judge evaluates all rules on a view.
 func Judge(v *View) *Report {
 	r := &Report{At: v.Now, State: StateOK, Nodes: len(v.Nodes), Problems: append([]Finding{}, findings(v)...), Unseen: unseen(v), Differences: differences(v)}
-	r.Risks = slices.Concat(nearestLimit(v), unfinishedRemovals(v), gatewayTokenEnds(v), withoutBackup(v), unknownVariables(v))
+	r.Risks = slices.Concat(nearestLimit(v), withoutStandby(v), unfinishedRemovals(v), gatewayTokenEnds(v), withoutBackup(v), unknownVariables(v))
 	r.SuccessRates, r.Service = successRates(v), pushdapi.FleetService(v.answered())
 	r.Survives = Survival(v)
 	r.Impacts = impacts(v, r.Problems)

@@ -252,6 +252,9 @@ func (*Fleet) Any() bool { return true }
 
 func (*Fleet) Idle() bool { return true }
 
+// StandbyOf implements broker.Fleet.
+func (*Fleet) StandbyOf(string) string { return "" }
+
 // CutOff implements broker.Fleet.
 func (*Fleet) CutOff() bool { return false }
 

@@ -31,6 +31,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 	"github.com/pushfleet/pushfleet/pushd/cluster/view"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
@@ -48,6 +49,8 @@ type Gateway interface {
 	Deliver(bodies [][]byte, from routing.Source, done func([]message.Outcome, *routing.Counts))
 	Gap(missed func(partition.Name) bool, emptyGroups []string)
 	Presence(*message.RosterUpdate)
+	Identify(body []byte) (mark, id uint64)
+	Restore(body []byte, age time.Duration, user, group string) slab.Ref
 	Finished(receipt uint32, messages []routing.Message, results []message.Outcome, counts *routing.Counts)
 }
 
@@ -205,6 +208,7 @@ func (f *Fleet) tick() {
 		f.soon.Store(false)
 		f.applyChanges()
 		f.expireGroups()
+		f.offerIfDue()
 		f.repairIfDue()
 		f.core.Tick()
 	})
@@ -219,6 +223,7 @@ func (f *Fleet) activate() {
 		f.core.SetRegions(f.regions.own, f.regions.all)
 		f.active.Store(true)
 		f.subscribeAll()
+		f.core.SetHolding(standby{f})
 	}
 	f.step(func() {})
 }
@@ -229,7 +234,10 @@ func (f *Fleet) SetApart(apart bool) {
 	if apart {
 		f.activate()
 	}
-	f.do(func() { f.core.ExpectMembers(apart) })
+	f.do(func() {
+		f.setInFleet(apart || f.linked.Load())
+		f.core.ExpectMembers(apart)
+	})
 	f.apart.Store(apart)
 }
 
@@ -306,7 +314,8 @@ func (f *Fleet) Partitions() (p *pushdapi.Partitions) {
 		s := f.core.Stats()
 		p = &pushdapi.Partitions{Total: partition.Count + len(f.regions.all)*partition.PerRegion, Owned: s.Owned, Standby: s.Standby, Moving: s.Moving, Flooded: s.Flooded,
 			Names: s.Names, Routed: s.Messages, Losses: s.Losses,
-			ResendBytes: s.Buffered, ResendBytesMax: f.resendMax(), Resent: s.Resent, Markers: s.Markers}
+			ResendBytes: s.Buffered, ResendBytesMax: f.resendMax(), Resent: s.Resent, Markers: s.Markers,
+			HeldLogs: s.HeldLogs, HeldBytes: s.HeldBytes, NoStandby: s.NoStandby}
 	})
 	return p
 }

@@ -16,11 +16,17 @@ func (f *Fleet) AskLogs(group, from string, query []byte, cut func(), done func(
 	var e handover.Enc
 	e.Bytes(fieldGroupLog, query)
 	recall := func() {
+		var held *grouplog.Held
 		f.core.Recall(&routing.Recall{Name: f.groupName(group), Epoch: from, Query: e,
-			Cut: func() { f.gateway.Add(cut) },
+			Cut: func() {
+				held = f.heldGroup(group)
+				f.gateway.Add(cut)
+			},
 			Done: func(answers [][]byte, exact bool) {
 				steady := f.core.SteadyFor(f.groupName(group))
-				f.gateway.Add(func() { done(answers, exact, steady) })
+				f.gateway.Add(func() {
+					done(append(answers, f.router.Logs.AnswerHeld(query, f.Epoch, f.answerMax(), held, nil)), exact, steady)
+				})
 			}})
 	}
 	f.doLater(recall) // the caller may be a loop, or a task of the gateway

@@ -216,12 +216,23 @@ func (modelGateway) Finished(uint32, []routing.Message, []message.Outcome, *rout
 
 func (g modelGateway) Gap(func(partition.Name) bool, []string) { g.n.w.t.Error("a loss is reported") }
 
+func textOf(body []byte) []byte { return body[bytes.LastIndexByte(body, '<')+1:] }
+
+func (modelGateway) Identify(body []byte) (mark, id uint64) {
+	return uint64(partition.NameOf(true, textOf(body))), 0
+}
+
+func (g modelGateway) Restore(body []byte, _ time.Duration, _, _ string) slab.Ref {
+	msg, tail, _ := g.n.msgs.New(len(textOf(body)), slab.Meta{})
+	copy(tail, textOf(body))
+	return msg
+}
+
 func (g modelGateway) Deliver(bodies [][]byte, _ routing.Source, done func([]message.Outcome, *routing.Counts)) {
 	for _, body := range bodies {
-		body = body[bytes.LastIndexByte(body, '<')+1:]
-		msg, tail, _ := g.n.msgs.New(len(body), slab.Meta{})
-		copy(tail, body)
-		g.n.Route([]byte("u"), msg, uint64(partition.NameOf(true, body)), nil)
+		mark, _ := g.Identify(body)
+		msg := g.Restore(body, 0, "u", "")
+		g.n.Route([]byte("u"), msg, mark, nil)
 		g.n.msgs.Release(msg)
 	}
 	done(make([]message.Outcome, len(bodies)), &routing.Counts{})
@@ -240,11 +251,11 @@ type modelClient struct {
 	link   router.Link
 	ready  chan func() // nil once it is greeted
 	frames []modelFrame
-	at     uint32 // of the last of them
+	at     replay.Place // of the last of them
 }
 
 type modelFrame struct {
-	pos  uint32
+	at   replay.Place
 	text string
 }
 
@@ -255,7 +266,7 @@ func (c *modelClient) come(n *modelNode) {
 	c.link, _ = n.Login("u", c.h, 0, q)
 	greet := func() {
 		frames := n.frames(q.From(), q.Gap, q.Messages)
-		ready <- func() { c.frames, c.at = frames, q.Pos }
+		ready <- func() { c.frames, c.at = frames, replay.Place{Pos: q.Pos, Skew: q.Skew} }
 	}
 	back := func(r *replay.Request, m *replay.Snapshot) { n.ResumeFrom(r, m, q); greet() }
 	r := replay.Request{User: "u", Epoch: c.epoch, After: c.pos, LoginPos: q.Pos}
@@ -268,10 +279,10 @@ func (c *modelClient) come(n *modelNode) {
 	}
 }
 
-func (n *modelNode) frames(from uint32, gap bool, all []replay.Message) []modelFrame {
+func (n *modelNode) frames(from replay.Place, gap bool, all []replay.Message) []modelFrame {
 	frames := []modelFrame{{from, map[bool]string{true: "gap"}[gap]}}
 	for _, m := range all {
-		frames = append(frames, modelFrame{m.Pos, string(n.msgs.Tail(m.Msg))})
+		frames = append(frames, modelFrame{m.Place, string(n.msgs.Tail(m.Msg))})
 		n.msgs.Release(m.Msg)
 	}
 	return frames
@@ -293,9 +304,9 @@ func (c *modelClient) read(n int) {
 	if c.on == nil || c.ready != nil {
 		return
 	}
-	missed, gap := c.on.Missed(c.h, c.link, c.at, c.at+1<<20)
+	missed, gap := c.on.Missed(c.h, c.link, c.at.Pos, c.at.Pos+1<<20)
 	c.frames = append(c.frames, c.on.frames(c.at, gap, missed)...)
-	c.at = c.frames[len(c.frames)-1].pos
+	c.at = c.frames[len(c.frames)-1].at
 	for ; n > 0 && len(c.frames) > 0; n-- {
 		c.take(c.frames[0])
 		c.frames = c.frames[1:]
@@ -320,7 +331,7 @@ func (c *modelClient) take(f modelFrame) {
 	} else if f.text == "gap" && c.w.ring > 100 {
 		c.w.t.Errorf("a gap behind %s-%d on node %d", c.epoch, c.pos, c.on.id)
 	}
-	c.epoch, c.pos = fmt.Sprint(c.on.id), f.pos
+	c.epoch, c.pos = fmt.Sprint(c.on.id), f.at.Number()
 }
 
 func (c *modelClient) finish() {

@@ -1,7 +1,10 @@
 package fleet
 
 import (
+	"bytes"
+
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
+	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
@@ -19,13 +22,15 @@ const (
 	_
 	fieldFollower
 	fieldResumesBroadcasts
+	fieldPositionOf // a standby's query instead
 )
 
-// Fields of the response: the last group messages that the gateway has seen, and the records of router.WriteSnapshot.
+// Fields of the response: the last group messages that the gateway has seen, and the records of a replay.Snapshot.
 const (
 	fieldSeen = iota + 1
 	fieldMessage
 	fieldRing
+	fieldForgotten // the position is from this node, but only its standby can still know it
 )
 
 // Recall is described at conn.Others.
@@ -38,13 +43,26 @@ func (f *Fleet) Recall(q replay.Request, done func(*replay.Request, *replay.Snap
 }
 
 func (f *Fleet) recall(q *replay.Request, done func(*replay.Request, *replay.Snapshot)) {
+	f.recallFrom(q.Epoch, q, done)
+}
+
+// recallFrom asks the node with an epoch. If that node does not subscribe to the user, it asks all that do.
+func (f *Fleet) recallFrom(epoch string, q *replay.Request, done func(*replay.Request, *replay.Snapshot)) {
 	groups := f.namesOf(nil, q.Groups)
-	f.core.Recall(&routing.Recall{Name: f.userName(q.User), Epoch: q.Epoch, Query: encodeQuery(q),
-		Cut: func() { f.gateway.Add(func() { f.router.Cut(q) }) },
+	var held routing.Held
+	f.core.Recall(&routing.Recall{Name: f.userName(q.User), Epoch: epoch, Query: encodeQuery(q),
+		Cut: func() {
+			held = f.heldFor(q)
+			f.gateway.Add(func() { f.router.Cut(q) })
+		},
 		Done: func(buffers [][]byte, exact bool) {
+			if epoch != "" && held.Heads == nil && len(buffers) == 1 && bytes.Equal(buffers[0], forgotten()) {
+				f.recallFrom("", q, done)
+				return
+			}
 			finish := func(confirmed bool) {
 				last := f.core.LastGroupMessages(groups)
-				f.gateway.Add(func() { done(q, f.bestBuffer(q, buffers, last, exact && confirmed)) })
+				f.gateway.Add(func() { done(q, f.bestBuffer(q, f.heldSnapshot(q, held), buffers, last, exact && confirmed)) })
 			}
 			if !f.core.Await(groups, finish) {
 				finish(true)
@@ -52,8 +70,15 @@ func (f *Fleet) recall(q *replay.Request, done func(*replay.Request, *replay.Sna
 		}})
 }
 
-// bestBuffer decodes the replay buffers that other gateways have sent, and returns the most complete one or nil.
-func (f *Fleet) bestBuffer(q *replay.Request, buffers [][]byte, last []routing.GroupMessage, exact bool) (best *replay.Snapshot) {
+func forgotten() (e handover.Enc) {
+	e.Uint(fieldForgotten, 1)
+	return e
+}
+
+// bestBuffer decodes the replay buffers that other nodes have sent, and returns the most complete one or nil. own is
+// from the log that this node holds, and may be nil.
+func (f *Fleet) bestBuffer(q *replay.Request, own *replay.Snapshot, buffers [][]byte, last []routing.GroupMessage, exact bool) *replay.Snapshot {
+	best := own
 	for _, buffer := range buffers {
 		m, seen := f.readBuffer(buffer)
 		if m == nil || m.User != q.User || best != nil && !m.Better(best, q) {
@@ -94,10 +119,20 @@ func (f *Fleet) readBuffer(buffer []byte) (m *replay.Snapshot, seen []uint64) {
 }
 
 func (h host) ReadReplay(t routing.Ticket, query []byte) {
-	if log := groupLogQuery(query); log != nil {
+	respond := func(answer func() []byte) {
 		h.gateway.Add(func() {
-			answer := h.router.Logs.Answer(log, h.Epoch, min(h.Knobs.Bytes.Get()/2, bufferMax))
-			h.locked(func() { h.core.ReplayRead(t, answer) })
+			text := answer()
+			h.locked(func() { h.core.ReplayRead(t, text) })
+		})
+	}
+	if r := handover.Read(query); r.Next() && r.Num == fieldPositionOf {
+		respond(func() []byte { return h.positionOf(r.Raw) })
+		return
+	}
+	if log := groupLogQuery(query); log != nil {
+		held := h.heldGroup(grouplog.GroupOf(log))
+		respond(func() []byte {
+			return h.router.Logs.AnswerHeld(log, h.Epoch, h.answerMax(), held, h.router.Logs.Answer(log, h.Epoch, h.answerMax()))
 		})
 		return
 	}
@@ -106,23 +141,34 @@ func (h host) ReadReplay(t routing.Ticket, query []byte) {
 	for _, g := range h.core.LastGroupMessages(h.namesOf(nil, q.Groups)) {
 		seen = append(seen, g.Tag)
 	}
-	h.gateway.Add(func() {
-		buffer := h.writeBuffer(&q, seen)
-		h.locked(func() { h.core.ReplayRead(t, buffer) })
-	})
+	held := h.heldFor(&q)
+	respond(func() []byte { return h.writeBuffer(&q, held, seen) })
 }
+
+func (f *Fleet) answerMax() int64 { return min(f.Knobs.Bytes.Get()/2, bufferMax) }
 
 // writeBuffer returns nil if the position is not known here. Messages beyond half of link.bytes_max
 // are left out, and become a gap.
-func (f *Fleet) writeBuffer(q *replay.Request, seen []uint64) (buffer []byte) {
+func (f *Fleet) writeBuffer(q *replay.Request, held routing.Held, seen []uint64) (buffer []byte) {
+	s := f.router.Snapshot(q)
+	if s == nil {
+		s = f.heldSnapshot(q, held)
+	}
+	switch {
+	case s == nil && q.Epoch == f.Epoch:
+		return forgotten()
+	case s == nil:
+		return nil
+	}
+	defer s.Release()
 	var e handover.Enc
 	e.List(fieldSeen, seen...)
-	f.router.WriteSnapshot(q, func(kind handover.Kind, record handover.Enc) {
+	s.Encode(q.Epoch, func(kind handover.Kind, record handover.Enc) {
 		switch {
 		case kind == handover.KindRing:
 			e.Bytes(fieldRing, record)
 			buffer = e
-		case int64(len(e)+len(record)) <= min(f.Knobs.Bytes.Get()/2, bufferMax):
+		case int64(len(e)+len(record)) <= f.answerMax():
 			e.Bytes(fieldMessage, record)
 		}
 	})

@@ -6,7 +6,9 @@ import (
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/link"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
+	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 	"github.com/pushfleet/pushfleet/pushd/cluster/view"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 )
 
 // Stepped is a fleet without goroutines or timers, for deterministic simulations. The simulation runs the state
@@ -38,7 +40,19 @@ func (s Stepped) SetLinks(links map[string]*link.Link) {
 }
 
 // Step passes the changes of the routing table on to the state machine.
-func (s Stepped) Step() { s.do(s.expireGroups) }
+func (s Stepped) Step() {
+	s.do(func() {
+		s.expireGroups()
+		s.offerIfDue()
+	})
+}
+
+// Attach is Fleet.Attach for a node that has peers from the start.
+func (s Stepped) Attach(r *router.Router, g Gateway, t *transit.Meter) {
+	s.Fleet.Attach(r, g, t)
+	s.core.SetHolding(standby{s.Fleet})
+	s.setInFleet(true)
+}
 
 // TakeOffer handles a record, and returns true, if the record belongs to HandOn.
 func (s Stepped) TakeOffer(from string, record []byte) bool {

@@ -14,6 +14,7 @@ import (
 type changes struct {
 	mu    sync.Mutex
 	list  []change
+	logs  []logChange
 	turns []userTurn
 
 	shares []sharedUsers
@@ -77,11 +78,14 @@ func (f *Fleet) Known(group bool, name []byte, known bool) {
 
 func (f *Fleet) applyChanges() {
 	f.changes.mu.Lock()
-	list, turns, shares := f.changes.list, f.changes.turns, f.changes.shares
-	f.changes.list, f.changes.turns, f.changes.shares = nil, nil, nil
+	list, turns, shares, logs := f.changes.list, f.changes.turns, f.changes.shares, f.changes.logs
+	f.changes.list, f.changes.turns, f.changes.shares, f.changes.logs = nil, nil, nil, nil
 	f.changes.mu.Unlock()
 	for _, c := range shares {
 		f.applyShare(c)
+	}
+	for _, c := range logs {
+		f.applyLogChange(c)
 	}
 	for _, t := range turns {
 		f.core.SetOnline(t.user, t.online)

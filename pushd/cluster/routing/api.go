@@ -102,3 +102,40 @@ func (n *Node) BackUp() (done func() bool) { return n.backups.backUp() }
 
 // KnownOnline is SetOnline for a user who has been reported already.
 func (n *Node) KnownOnline(user string) { n.online.knownOnline(user) }
+
+// SetHolding makes the node a standby for others, and gives its own logs one.
+func (n *Node) SetHolding(host HoldingHost) {
+	n.gateway.held = heldLogs{host: host, messages: map[partition.Name][]HeldMessage{}, expiring: map[time.Duration][]partition.Name{}}
+}
+
+// Offer has the standby hold a name's log, or learn its position again. The standby passes query to Host.ReadReplay
+// on this node, which responds with a LogPosition.
+func (n *Node) Offer(name partition.Name, query []byte) { n.standbys.offer(name, query) }
+
+// EndOffer says that this node no longer has a name's log. The standby keeps its last position.
+func (n *Node) EndOffer(name partition.Name, last LogPosition) { n.standbys.end(name, last) }
+
+// OffersDue returns the names for which Offer must be called again, or nil.
+func (n *Node) OffersDue() func(partition.Name) bool { return n.standbys.takeDue() }
+
+// StandbyOf returns the member to which Offer goes, or "".
+func (n *Node) StandbyOf(name partition.Name) string {
+	if p := n.standbys.of(name); p != nil {
+		return p.Name
+	}
+	return ""
+}
+
+// Held returns the log that this node holds for the gateway with an epoch, or for any gateway if that is empty.
+// The result has no heads if there is none, or if this node cannot show that it is complete.
+func (n *Node) Held(name partition.Name, epoch string) Held {
+	if n.gateway.held.count == 0 || n.isolation.awaitsMarkers() || n.isolation.knowsOfStrangers() {
+		return Held{}
+	}
+	held := n.gateway.held.read(name, epoch)
+	held.Broadcasts = held.Broadcasts || n.gateway.lastGroupMessage(partition.Everyone).At != 0
+	return held
+}
+
+// DropHeld forgets the log that this node holds for a name.
+func (n *Node) DropHeld(name partition.Name) { n.gateway.dropHeld(name) }

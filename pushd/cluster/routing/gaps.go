@@ -48,6 +48,7 @@ func (gw *gateway) reportUnheard() {
 // before it confirms the hello that ends the outage.
 func (gw *gateway) onMarkers(from *peer, r *reader) {
 	m := readMarkers(r, gw.host.Now())
+	gw.loseHeld(&m)
 	if from.firstHello != 0 && from.confirmed >= from.firstHello {
 		known := func(id partition.ID, since time.Duration) bool {
 			return since != always && gw.subscribedBefore(id, from.confirmed)

@@ -18,6 +18,7 @@ type gateway struct {
 	local   map[partition.ID]*subscriptions
 	unsent  []*peer   // owners with subscriptions to send
 	meeting []*waiter // until no member is expected or unmet
+	held    heldLogs
 	repeats repeats
 	lanesAt uint64 // the revision at the last delivery
 
@@ -169,15 +170,28 @@ func (gw *gateway) subscribe(name partition.Name) {
 	if len(gw.byName) == 1 && !gw.expecting { // the receiver may be older than this state machine
 		gw.beginServing(1)
 	}
-	if gw.routes.moveOf(id) != nil {
-		return
+	if gw.routes.moveOf(id) == nil {
+		s.serial = gw.serial + 1 // the record gets this serial or a later one
+		gw.queueSubscription(name, false)
 	}
-	owner := gw.routes.ownerOf(id)
+}
+
+// subscribeAsStandby asks for the messages of a name, although it may have no receiver here.
+func (gw *gateway) subscribeAsStandby(name partition.Name) {
+	if name != 0 && !gw.subscribed(name) && gw.routes.moveOf(name.Partition()) == nil {
+		gw.queueSubscription(name, true)
+	}
+}
+
+func (gw *gateway) queueSubscription(name partition.Name, onlyHeld bool) {
+	owner := gw.routes.ownerOf(name.Partition())
 	if len(owner.subscribe) == 0 {
 		gw.unsent = append(gw.unsent, owner)
 	}
 	owner.subscribe.hash(uint64(name))
-	s.serial = gw.serial + 1 // the record gets this serial or a later one
+	if onlyHeld {
+		owner.onlyHeld = append(owner.onlyHeld, name)
+	}
 	if len(owner.subscribe) >= batchBytes {
 		gw.sendSubscriptions()
 	}
@@ -188,9 +202,23 @@ func (gw *gateway) sendSubscriptions() {
 		w := writer{kindSubscribe}
 		w.uint(gw.nextSerial())
 		gw.send(owner, append(w, owner.subscribe...), true)
-		owner.subscribe = nil
+		gw.sendOnlyHeld(owner, owner.onlyHeld)
+		owner.subscribe, owner.onlyHeld = nil, nil
 	}
 	gw.unsent = gw.unsent[:0]
+}
+
+// sendOnlyHeld tells an owner which of some subscriptions have no receiver. A later subscribe record undoes that.
+func (gw *gateway) sendOnlyHeld(owner *peer, names []partition.Name) {
+	var w writer
+	for _, name := range names {
+		if !gw.subscribed(name) {
+			w.hash(uint64(name))
+		}
+	}
+	if len(w) > 0 {
+		gw.send(owner, append(writer{kindOnlyHeld}, w...), false)
+	}
 }
 
 // askToConfirm returns a serial that the member confirms when it has read all earlier records.
@@ -220,12 +248,22 @@ func (gw *gateway) unsubscribe(name partition.Name) {
 	}
 	s.names = slices.DeleteFunc(s.names, func(other partition.Name) bool { return other == name })
 	gw.dropIfEmpty(id)
-	if gw.routes.moveOf(id) == nil {
-		gw.sendSubscriptions()
-		w := writer{kindUnsubscribe}
-		w.hash(uint64(name))
-		gw.send(gw.routes.ownerOf(id), w, false)
+	gw.updateOwner(name)
+}
+
+// updateOwner is called when a name has lost its receivers or its held log.
+func (gw *gateway) updateOwner(name partition.Name) {
+	id := name.Partition()
+	if name == 0 || gw.subscribed(name) || gw.routes.moveOf(id) != nil {
+		return
 	}
+	gw.sendSubscriptions()
+	w := writer{kindUnsubscribe}
+	if len(gw.held.of(name)) > 0 {
+		w[0] = kindOnlyHeld
+	}
+	w.hash(uint64(name))
+	gw.send(gw.routes.ownerOf(id), w, false)
 }
 
 // follow sends an owner all that this gateway has in some partitions.
@@ -235,28 +273,36 @@ func (gw *gateway) follow(owner *peer, ids []partition.ID) {
 		w := writer{kindFollow}
 		owner.followed = gw.nextSerial()
 		w.uint(owner.followed)
+		var onlyHeld []partition.Name
 		for ; len(ids) > 0 && len(w) < batchBytes; ids = ids[1:] {
+			held := slices.DeleteFunc(gw.held.names(ids[0]), gw.subscribed)
+			onlyHeld = append(onlyHeld, held...)
 			w.partition(ids[0])
-			gw.local[ids[0]].write(&w, gw.host.Now())
+			gw.local[ids[0]].write(&w, held, gw.host.Now())
 		}
 		gw.send(owner, w, true)
+		gw.sendOnlyHeld(owner, onlyHeld)
 	}
 }
 
-func (s *subscriptions) write(w *writer, now time.Duration) {
-	if s == nil {
-		*w = append(*w, 0, 0)
-		return
+func (s *subscriptions) write(w *writer, held []partition.Name, now time.Duration) {
+	var names []partition.Name
+	var rooms map[string]*roomView
+	if s != nil {
+		s.serial, s.followedAt = 0, now
+		names, rooms = s.names, s.rooms
 	}
-	s.serial, s.followedAt = 0, now
-	w.uint(uint64(len(s.names)))
-	for _, name := range s.names {
+	w.uint(uint64(len(names) + len(held)))
+	for _, name := range append(held, names...) {
 		w.hash(uint64(name))
 	}
-	w.uint(uint64(len(s.rooms)))
-	for _, group := range slices.Sorted(maps.Keys(s.rooms)) {
+	w.uint(uint64(len(rooms)))
+	if len(rooms) == 0 {
+		return
+	}
+	for _, group := range slices.Sorted(maps.Keys(rooms)) {
 		w.text(group)
-		writeUsers(w, s.rooms[group].here)
+		writeUsers(w, rooms[group].here)
 	}
 }
 
@@ -382,6 +428,7 @@ func (gw *gateway) onDeliver(from *peer, b *Batch) {
 			if cuts := gw.cutsOf(m.To); cuts != nil && seen.precedes(&m, *cuts) {
 				missed.addName(m.To, now)
 			}
+			gw.checkRepeat(&m)
 			t.skipped = append(t.skipped, skipped{i, gw.resultOfRepeat(&m)})
 			continue
 		}
@@ -389,10 +436,18 @@ func (gw *gateway) onDeliver(from *peer, b *Batch) {
 		if m.rerouted && gw.isDetour(m.To.Partition(), from) {
 			gw.noteDetour(m.To.Partition(), from, now)
 		}
-		messages = append(messages, m)
 		gw.noteGroupMessage(b.origin, &m, now)
+		if gw.hold(&m, now) && m.To != 0 && !m.Everywhere && !gw.subscribed(m.To) {
+			t.skipped = append(t.skipped, skipped{i, message.Absent})
+			continue
+		}
+		messages = append(messages, m)
 	}
 	gw.applyMarkers(missed)
+	if len(messages) == 0 && t.Lane != 0 {
+		gw.delivered(t, nil, &Counts{})
+		return
+	}
 	gw.host.Deliver(t, messages)
 }
 

@@ -3,6 +3,8 @@ package routing
 import (
 	"cmp"
 	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 )
 
 // greeting is the state of the hello records between this node and a member.
@@ -56,6 +58,7 @@ func (n *Node) greet(p *peer) {
 	n.statuses.greet(p)
 	p.outage, p.outnumbered = outage{}, false
 	n.backups.restartAt(p)
+	n.standbys.restartAt(p)
 	n.gateway.follow(p, n.routes.ownedBy(p))
 }
 
@@ -71,6 +74,8 @@ func (n *Node) onHello(from *peer, r *reader) {
 	failed := h.outage.failedAt != 0
 	if failed && h.epoch == from.Epoch {
 		n.isolation.noteSurvivor()
+		// An owner does not wait for a standby that it cannot reach, and may have failed before it could send its markers.
+		n.gateway.loseHeld(&markers{partitions: map[partition.ID]time.Duration{partition.Everyone: always}})
 	}
 	if h.outnumbered {
 		n.isolation.noteOutnumbered(from, h.outage)
@@ -82,6 +87,8 @@ func (n *Node) onHello(from *peer, r *reader) {
 	from.outdated = outage{}
 	n.owner.forgetGateway(from)
 	n.backups.orphan(from.Name)
+	n.standbys.restartAt(from)
+	n.holder.restartAt(hashEpoch(from.Epoch))
 	from.helloReceived = h.serial
 	n.view.SetLeft(from.state, false)
 	n.classify(from)

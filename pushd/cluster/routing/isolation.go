@@ -303,11 +303,13 @@ func (is *isolation) gapSince(since time.Duration) {
 }
 
 func (is *isolation) gapIn(ids []partition.ID, since time.Duration) {
-	var m markers
+	var m, all markers
 	for _, id := range ids {
+		all.addPartition(id, always, is.host.Now())
 		if is.gateway.subscribedSince(id, since) {
 			m.addPartition(id, since, is.host.Now())
 		}
 	}
+	is.gateway.loseHeld(&all)
 	is.gateway.applyMarkers(m)
 }

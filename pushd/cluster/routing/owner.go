@@ -197,6 +197,22 @@ func (ow *owner) onUnsubscribe(from *peer, r *reader) {
 	}
 }
 
+func (ow *owner) onOnlyHeld(from *peer, r *reader) {
+	for r.More() {
+		if s := ow.subscriber(r.name(), from); s != nil {
+			s.onlyHolds = true
+		}
+	}
+}
+
+// subscriber returns nil unless a gateway follows a name's partition here, and has subscribed to the name.
+func (ow *owner) subscriber(name partition.Name, gateway *peer) *subscriber {
+	if p := ow.part(name.Partition()); p != nil && p.followers.has(gateway.slot) {
+		return p.subscribers.find(name, gateway.slot)
+	}
+	return nil
+}
+
 // confirm tells a gateway that its records up to serial are in effect, and when messages last went
 // to the groups of some partitions.
 func (ow *owner) confirm(to *peer, serial uint64, groups []partition.ID) {
@@ -311,7 +327,9 @@ func (ow *owner) deliverAt(gateway *peer, f *fanOut, which []int) {
 	done := func(a *Answer) {
 		defer ow.partDone(f)
 		if a == nil {
-			ow.bounce(f, gateway, which)
+			if needed := ow.spareStandby(f, gateway, which); len(needed) > 0 {
+				ow.bounce(f, gateway, needed)
+			}
 			return
 		}
 		f.answer.Counts.add(&a.Counts)
@@ -333,6 +351,25 @@ func (ow *owner) deliverAt(gateway *peer, f *fanOut, which []int) {
 		b.Serial = ow.requests.ask(gateway, nil, done)
 		ow.sendBatch(gateway, kindDeliver, &b, which)
 	}
+}
+
+// spareStandby replaces the messages that an unreachable gateway needs only as a standby with markers, and returns
+// the others. A missing standby is no missing recipient, so the publisher does not hear of it. If this node fails with
+// its markers, the hello of a third node tells the standby of its outage.
+func (ow *owner) spareStandby(f *fanOut, gateway *peer, which []int) (needed []int) {
+	var spared []int
+	for _, i := range which {
+		m := &f.batch.Messages[i]
+		if s := ow.subscriber(m.To, gateway); s != nil && s.onlyHolds && !m.Everywhere && f.reliedAt != 0 && len(ow.sorted) > 2 {
+			spared = append(spared, i)
+		} else {
+			needed = append(needed, i)
+		}
+	}
+	if spared != nil {
+		ow.losses.markLost(gateway, pick(f.batch.Messages, spared))
+	}
+	return needed
 }
 
 // checkLate finds the fan-outs that losses.outdatedMarkers may leave out, although they were still under way when

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/view"
 )
 
@@ -50,13 +51,17 @@ type peer struct {
 	roomAt        uint64        // the number of the last message for which its link was found not to be full
 	drainingSince time.Duration // see drain
 
+	// standbys
+	offers writer // entries that are not sent yet
+
 	// routes
 	owned int // partitions
 
 	// gateway
-	followed  uint64 // serial of the last follow record to it
-	confirmed uint64 // highest serial that it has confirmed
-	subscribe writer // names that are not sent yet
+	followed  uint64           // serial of the last follow record to it
+	confirmed uint64           // highest serial that it has confirmed
+	subscribe writer           // names that are not sent yet
+	onlyHeld  []partition.Name // of those, the names to which this node subscribes as their standby
 	waiters   []*waiter
 }
 
@@ -124,6 +129,14 @@ func (ps *peers) sendAnswer(to *peer, a *Answer, urgent bool) {
 	}
 	ps.record = a.appendRecord(ps.record[:0])
 	ps.send(to, ps.record, urgent)
+}
+
+func (ps *peers) sendPartitions(to *peer, kind byte, ids []partition.ID) {
+	w := writer{kind}
+	for _, id := range ids {
+		w.partition(id)
+	}
+	ps.send(to, w, true)
 }
 
 func (ps *peers) sendToOthers(record []byte) {

@@ -23,9 +23,11 @@ type Recall struct {
 	// Done receives the buffers. If exact is false, messages may be missing from both gateways.
 	Done func(buffers [][]byte, exact bool)
 
-	began     time.Duration
-	owner     *peer // of the current request
-	overtaken bool  // see noteDelivery
+	lost       time.Duration // the longest wait for a node that has failed, which does not count against the recall
+	forStandby bool          // no client depends on the cut
+	began      time.Duration
+	owner      *peer // of the current request
+	overtaken  bool  // see noteDelivery
 }
 
 type recalls struct {
@@ -57,6 +59,8 @@ func (rc *recalls) add(c *Recall) {
 	rc.start()
 }
 
+func (rc *recalls) hasWaiting() bool { return len(rc.queued)+len(rc.postponed) > 0 }
+
 func (rc *recalls) start() {
 	for len(rc.queued) > 0 && len(rc.active) < recallsMax {
 		c := rc.queued[0]
@@ -70,7 +74,7 @@ func (rc *recalls) start() {
 }
 
 func (rc *recalls) retryRecall(c *Recall) {
-	if rc.host.Now()-c.began > 2*rc.host.Limits().Silence {
+	if rc.host.Now()-c.began-c.lost > 2*rc.host.Limits().Silence {
 		c.Done(nil, false)
 		return
 	}
@@ -89,7 +93,7 @@ func (rc *recalls) tick() {
 // insists reports whether a recall still waits for an exact result. It does so for longer than the nodes need to
 // replace an owner that has just failed.
 func (rc *recalls) insists(c *Recall) bool {
-	return rc.host.Now()-c.began <= rc.host.Limits().Silence*3/2
+	return rc.host.Now()-c.began-c.lost <= rc.host.Limits().Silence*3/2
 }
 
 // outwaitsDetours is false for the log of a group, which asks again by itself after an inexact result.
@@ -111,6 +115,7 @@ func (rc *recalls) sendRecall(c *Recall) {
 		rc.removeUncut(c)
 		detour := rc.hadDetour(id, owner, sent)
 		if a == nil || a.result(0) == recallRetry || c.overtaken || detour && rc.outwaitsDetours(c) {
+			c.lost = max(c.lost, min(rc.host.Now()-sent, silence))
 			rc.retryRecall(c)
 			return
 		}
@@ -134,7 +139,9 @@ func (rc *recalls) sendRecall(c *Recall) {
 func (rc *recalls) onCut(r *reader) {
 	if c := rc.active[r.Uint()]; c != nil {
 		rc.removeUncut(c)
-		rc.gateway.noteCut(c.Name, c.owner)
+		if !c.forStandby {
+			rc.gateway.noteCut(c.Name, c.owner)
+		}
 		c.Cut()
 	}
 }

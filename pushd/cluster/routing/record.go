@@ -29,6 +29,10 @@ const (
 	kindRead        byte = 'W' // serial, query
 	kindTurn        byte = 'E' // serial, a failed gateway and its epoch, pairs of an online name and a change
 	kindBackup      byte = 'Y' // mode, and the values of that mode
+	kindOffer       byte = 'a' // entries for a standby; see offerHold
+	kindNotHeld     byte = 'b' // partitions whose names the gateway must offer again
+	kindRelieve     byte = 'c' // partitions that have another standby now
+	kindOnlyHeld    byte = 'd' // subscribed names that have no receiver on the sender, which is their standby
 )
 
 // ErrRecord is returned for a malformed record.
@@ -128,6 +132,14 @@ func (n *Node) handle(from *peer, record Record) error {
 		n.owner.onTurn(from, r)
 	case kindBackup:
 		n.backups.onBackup(from, r)
+	case kindOffer:
+		n.holder.onOffer(from, r)
+	case kindNotHeld:
+		n.standbys.onNotHeld(r)
+	case kindRelieve:
+		n.holder.onRelieve(from, r)
+	case kindOnlyHeld:
+		n.owner.onOnlyHeld(from, r)
 	case kindRead:
 		n.gateway.sendGaps()
 		n.host.ReadReplay(Ticket{from: from, serial: r.Uint()}, r.Bytes())

@@ -26,6 +26,7 @@ func (rt *routes) setRegions(own string, regions []string) (added []partition.ID
 func (n *Node) PinChanged(r partition.Region) {
 	for id := r.First(); id < (r + 1).First(); id++ {
 		n.gateway.noteTrouble(id)
+		n.standbys.offerAgain(id)
 	}
 }
 

@@ -58,7 +58,7 @@ type Ticket struct {
 	skipped []skipped
 }
 
-// skipped is a message that was left out as a repeat.
+// skipped is a message that was left out, because it is a repeat or only for a held log.
 type skipped struct {
 	index  int
 	result message.Outcome

@@ -226,3 +226,53 @@ func CheckWorkload(t *testing.T, workload func(*cluster) SimWorkload) {
 func RunWorkload(t *testing.T, file string, workload func(*cluster) SimWorkload) []string {
 	return readScript(t, file).simulateWith(workload).problems
 }
+
+// CrashAt is when a node of RunCrash crashes.
+const CrashAt = faultsBegin + 8*time.Second
+
+// RunCrash returns the problems of a seed in which one node crashes. bug is a key of StandbyBugs, or empty.
+func RunCrash(seed uint64, bug string, workload func(*cluster) SimWorkload) []string {
+	r := rand.New(rand.NewPCG(seed, 5))
+	s := script{seed: seed, nodes: 3 + r.IntN(3), publishers: "healthy"}
+	s.faults = []fault{{at: CrashAt - faultsBegin, length: time.Duration(2+r.IntN(20)) * time.Second, kind: "crash", node: r.IntN(s.nodes)}}
+	return s.simulateWith(func(c *cluster) SimWorkload {
+		c.bug = StandbyBugs()[bug]
+		return workload(c)
+	}).problems
+}
+
+// StandbyBugs disable one mechanism of the standbys each.
+func StandbyBugs() map[string]func(*Node) {
+	return map[string]func(*Node){
+		"no offers": func(n *Node) {
+			for _, p := range n.sorted {
+				p.offers = nil
+			}
+		},
+		"no subscription": func(n *Node) {
+			for _, p := range n.owner.parts.all {
+				p.subscribers = slices.DeleteFunc(p.subscribers, func(s subscriber) bool { return s.onlyHolds })
+			}
+		},
+		"no messages": func(n *Node) { clear(n.gateway.held.messages) },
+	}
+}
+
+// CheckFaultAndCrash runs seeds in which a node misses messages, and then another one crashes.
+func CheckFaultAndCrash(t *testing.T, workload func(*cluster) SimWorkload) {
+	draw := func(seed uint64) script {
+		r := rand.New(rand.NewPCG(seed, 6))
+		s := script{seed: seed, nodes: 3 + r.IntN(3), publishers: "busy"}
+		kind, node := []string{"unlink", "isolate", "stall", "crash", "restart"}[r.IntN(5)], r.IntN(s.nodes)
+		first := fault{at: 3 * time.Second, length: time.Duration(2000+r.IntN(4000)) * time.Millisecond, kind: kind, node: node}
+		second := fault{at: first.at + time.Duration(r.IntN(9000))*time.Millisecond, length: 5 * time.Second, kind: "crash", node: (node + 1) % s.nodes}
+		s.faults = []fault{first, second}
+		return s
+	}
+	checkScripts(t, cmp.Or(*simClientSeeds, testsize.Pick[uint64](4, 1)), draw, func(s script) *cluster { return s.simulateWith(workload) })
+}
+
+// ClientSeeds returns the seeds that the flags select.
+func ClientSeeds() (first, count uint64) {
+	return *simFirst, cmp.Or(*simClientSeeds, testsize.Pick[uint64](6, 2))
+}

@@ -12,6 +12,9 @@ type Stats struct {
 	Buffered int    // bytes in the resend buffer
 	Resent   uint64 // messages that this node has sent again as their entry node
 	Markers  int    // names and partitions whose gap waits for an unreachable gateway
+
+	HeldLogs, HeldBytes int  // that this node holds as a standby
+	NoStandby           bool // no other node can hold this node's logs
 }
 
 // Stats returns the current values.
@@ -21,6 +24,7 @@ func (n *Node) Stats() (s Stats) {
 	n.routes.report(&s)
 	n.losses.report(&s)
 	n.gateway.report(&s)
+	s.NoStandby = n.standbys.lacking()
 	return s
 }
 
@@ -55,4 +59,7 @@ func (ls *losses) report(s *Stats) {
 	}
 }
 
-func (gw *gateway) report(s *Stats) { s.Losses = gw.reported }
+func (gw *gateway) report(s *Stats) {
+	s.Losses = gw.reported
+	s.HeldLogs, s.HeldBytes = gw.held.count, gw.held.bytes+gw.held.count*heldCopyBytes
+}

@@ -12,8 +12,9 @@ import (
 type subscribers []subscriber
 
 type subscriber struct {
-	key     uint64
-	gateway slot
+	key       uint64
+	gateway   slot
+	onlyHolds bool // the gateway is a standby, and has no receiver
 }
 
 // keyOf gives each name its own key. The names themselves are not evenly spread, because their high bits are flags.
@@ -46,11 +47,26 @@ func (s subscribers) of(name partition.Name) []subscriber {
 	return s[from:to]
 }
 
+func indexOf(entries []subscriber, gateway slot) int {
+	return slices.IndexFunc(entries, func(entry subscriber) bool { return entry.gateway == gateway })
+}
+
+// find returns nil if a gateway has not subscribed to a name. The result is valid until the next change.
+func (s subscribers) find(name partition.Name, gateway slot) *subscriber {
+	entries := s.of(name)
+	if i := indexOf(entries, gateway); i >= 0 {
+		return &entries[i]
+	}
+	return nil
+}
+
 // add returns the change in the number of names.
 func (s *subscribers) add(name partition.Name, gateway slot) (names int) {
-	entry := subscriber{keyOf(name), gateway}
+	entry := subscriber{key: keyOf(name), gateway: gateway}
 	from, to := s.search(entry.key)
-	if !slices.Contains((*s)[from:to], entry) {
+	if i := indexOf((*s)[from:to], gateway); i >= 0 {
+		(*s)[from+i] = entry
+	} else {
 		*s = slices.Insert(*s, to, entry)
 	}
 	if from == to {
@@ -61,9 +77,9 @@ func (s *subscribers) add(name partition.Name, gateway slot) (names int) {
 
 // remove returns the change in the number of names.
 func (s *subscribers) remove(name partition.Name, gateway slot) (names int) {
-	entry := subscriber{keyOf(name), gateway}
+	entry := subscriber{key: keyOf(name), gateway: gateway}
 	from, to := s.search(entry.key)
-	i := slices.Index((*s)[from:to], entry)
+	i := indexOf((*s)[from:to], gateway)
 	if i < 0 {
 		return 0
 	}

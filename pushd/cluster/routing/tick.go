@@ -14,6 +14,10 @@ func (n *Node) Tick() {
 	n.rooms.reconcile()
 	n.recalls.tick()
 	n.updateOnlineUsers(now)
+	if n.gateway.held.host != nil {
+		n.standbys.tick(now)
+		n.holder.tick(now)
+	}
 }
 
 func (n *Node) checkMembers(now, silence time.Duration) {

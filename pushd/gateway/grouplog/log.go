@@ -137,7 +137,9 @@ func (log Log) Append(msg slab.Ref, mark uint64, receives func(loop int) bool) (
 	case mark == Local:
 		pos = l.positionAt(l.head).afterLocal()
 		l.localAt = max(1, l.set.Clock())
+		l.renumbered()
 	case l.imported.has(mark):
+		l.renumbered()
 		return msg, Repeat
 	}
 	if l.agreed {

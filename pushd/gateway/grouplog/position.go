@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"encoding/hex"
 
+	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -32,13 +33,8 @@ func (p Position) append(dst []byte) []byte {
 	return hex.AppendEncode(dst, b[:])
 }
 
-// after returns the position that follows a message. Marks are consecutive numbers, so they are
-// mixed first (MurmurHash3's finalizer).
-func (p Position) after(mark uint64) Position {
-	mark = (mark ^ mark>>33) * 0xff51afd7ed558ccd
-	mark = (mark ^ mark>>33) * 0xc4ceb9fe1a85ec53
-	return p + Position(mark^mark>>33)
-}
+// after returns the position that follows a message.
+func (p Position) after(mark uint64) Position { return p + Position(cursor.Step(mark)) }
 
 // The position is the first field of a message's tail, which all receivers share.
 const (

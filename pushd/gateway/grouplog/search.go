@@ -194,6 +194,7 @@ func (l *activeLog) startOwn() {
 func (l *activeLog) restamp(shift Position) bool {
 	l.changed()
 	messages := l.set.Messages
+	l.renumbered()
 	defer func() { l.agreed = true }()
 	for i := range l.entries {
 		e := &l.entries[i]

@@ -42,7 +42,13 @@ type Config struct {
 	MessagesMax *knob.Int                // per group
 	BytesMax    interface{ Get() int64 } // per node
 	GroupsMax   *knob.Int                // with members; as many again may have a log without members
-	TTL         interface{ Get() time.Duration }
+	// Renumbered is told of a log whose position has changed by anything but a message of the fleet. Ended is told the last
+	// position of a log, and Former returns it if the group has had no message since. They may be nil, and must not call the set.
+	Renumbered func(group string)
+	Ended      func(group string, last Position)
+	Former     func(group string) (Position, bool)
+
+	TTL interface{ Get() time.Duration }
 }
 
 // Set is the logs of a node. It is safe for concurrent use.
@@ -153,6 +159,11 @@ func (s *Set) create(group string, limit int64) Log {
 	l := log.lock() // nobody else has the log yet
 	defer l.unlock()
 	l.agreed = false
+	if s.Former != nil {
+		if last, ok := s.Former(group); ok {
+			l.base = last
+		}
+	}
 	l.noteUse()
 	s.awaitUnused(l)
 	return log
@@ -259,6 +270,9 @@ func (s *Set) Drop(group string) {
 		return
 	}
 	l := log.lock()
+	if l.agreed && s.Ended != nil {
+		s.Ended(group, l.positionAt(l.head))
+	}
 	l.interrupt()
 	l.dropped = true
 	if !l.active {

@@ -23,6 +23,7 @@ type Item struct {
 	H       push.Handle
 	Msg     slab.Ref
 	Pos     uint32 // position in the user's replay ring, or the router.Place of a message to many; 0 none
+	Skew    uint32 // see replay.Place
 	Receipt uint32 // who asks what became of it; 0 nobody
 	Kind    uint8
 }

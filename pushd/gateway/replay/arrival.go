@@ -29,7 +29,7 @@ func (b Buffer) noteArrival(a arrival, q *Resume) {
 	}
 	b.shard.arrivals[b.index] = a
 	if b.pos == a.pos {
-		b.addSegment([]entry{{}}) // which all clients skip
+		b.addHoles(entry{id: 1}, entry{}) // a segment, which all clients skip
 	}
 }
 

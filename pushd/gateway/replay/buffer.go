@@ -9,10 +9,12 @@ type Buffer struct {
 	index uint32
 }
 
-// header is the fixed part of a buffer, 64 bytes. Times are readings of the millisecond clock.
+// header is the fixed part of a buffer, 72 bytes. Times are readings of the millisecond clock.
 type header struct {
 	owner      uint32 // 0 if the header is free
 	pos        uint32 // the newest position
+	skew       uint32 // of pos; see Place
+	firstSkew  uint32 // of the position before the oldest entry, if there is one
 	base       uint32 // the position at which the buffer was created
 	count      uint32 // the entries have the positions pos-count+1 to pos
 	extra      uint32 // the number of entries that are holes or belong to segments
@@ -24,11 +26,12 @@ type header struct {
 	polled     uint64 // the polls have covered the fan-outs up to this number; see Activity
 }
 
-// entry is one position, 16 bytes.
+// entry is one position, 24 bytes.
 type entry struct {
 	msg  slab.Ref // 0 for a hole or the head of a segment
 	next uint32
 	id   uint64 // identifies the message on all nodes, or is 0; in the head of a segment, the segment's length
+	skew uint32
 }
 
 // segmentMax limits the length of a segment. Message IDs are random, and therefore larger.
@@ -73,19 +76,36 @@ func (b Buffer) all(yield func(entry) bool) {
 }
 
 // Append gives a message the next position. If kept is true, the buffer has taken its own reference to it.
-func (b Buffer) Append(msg slab.Ref, id uint64) (pos uint32, kept bool) {
+func (b Buffer) Append(msg slab.Ref, id uint64) (at Place, kept bool) {
 	b.reserve(1)
 	limit := uint32(b.shard.pool.config.MessagesMax.Get())
 	for b.count > 0 && b.count-b.extra >= limit {
 		b.dropOldest()
 	}
-	return b.pos, limit > 0 && b.push(entry{msg: msg, id: id})
+	e := entry{msg: msg, id: id}
+	e.skew = b.skew + b.shard.pool.skewOf(e)
+	kept = limit > 0 && b.push(e)
+	b.skew = e.skew
+	if id == 0 {
+		b.Renumbered()
+	}
+	return b.Head(), kept
 }
 
 // AddHole adds a hole, and returns its position.
-func (b Buffer) AddHole() uint32 { return b.appendExtra(entry{}) }
+func (b Buffer) AddHole() uint32 { return b.addHoles(entry{}) }
+
+// addHoles adds entries that no standby has.
+func (b Buffer) addHoles(entries ...entry) uint32 {
+	for i := range entries {
+		entries[i].skew = b.skew
+	}
+	defer b.Renumbered()
+	return b.appendExtra(entries...)
+}
 
 // addSegment returns the position from which a client reads the entries, and then whatever is appended later.
+// Clients see the same number before and after the segment, so the standby's position stays valid.
 func (b Buffer) addSegment(entries []entry) uint32 {
 	if len(entries) == 0 {
 		return b.pos
@@ -93,7 +113,16 @@ func (b Buffer) addSegment(entries []entry) uint32 {
 	// Some entries come from this buffer, which may drop them to make space.
 	b.shard.pool.retain(entries)
 	defer b.shard.pool.release(entries)
-	return b.appendExtra(append([]entry{{id: uint64(len(entries))}}, entries...)...)
+	all := append([]entry{{id: uint64(len(entries))}}, entries...)
+	if b.Head().Number() == 0 || !b.shard.pool.inFleet.Load() { // no frame can have the number 0
+		return b.addHoles(all...)
+	}
+	skew := b.skew - uint32(len(all))
+	for i := len(all) - 1; i >= 0; i-- {
+		all[i].skew = skew
+		skew -= b.shard.pool.skewOf(all[i])
+	}
+	return b.appendExtra(all...)
 }
 
 // appendExtra returns the position of the first entry. Holes and segments have their own limit, so that
@@ -107,6 +136,7 @@ func (b Buffer) appendExtra(entries ...entry) uint32 {
 	}
 	b.extra += n
 	b.pushAll(entries)
+	b.skew = entries[n-1].skew
 	return b.pos - n + 1
 }
 
@@ -139,9 +169,10 @@ func (b Buffer) push(e entry) bool {
 		s.pool.config.Messages.Retain(e.msg, 1)
 		s.pool.bytes.Add(s.pool.cost(e.msg))
 	}
-	s.entries[i] = entry{msg: e.msg, id: e.id}
+	s.entries[i] = entry{msg: e.msg, id: e.id, skew: e.skew}
 	if b.count == 0 {
 		b.head = i
+		b.firstSkew = b.skew
 	} else {
 		s.entries[b.tail].next = i
 	}
@@ -180,6 +211,7 @@ func (b Buffer) pop() {
 		s.pool.config.Messages.Release(e.msg)
 	}
 	b.head = e.next
+	b.firstSkew = e.skew
 	b.count--
 	s.freeEntries.Give(i, &e.next)
 	if b.count == 0 {

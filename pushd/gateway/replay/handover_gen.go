@@ -42,6 +42,7 @@ func (r *Record) Append(e *handover.Enc) {
 		e.Bytes(12, nested)
 	}
 	e.List(7, r.ids...)
+	e.List(21, r.skews...)
 }
 
 // Decode sets the fields that a record has, and appends to slices. Byte slices refer to the record.
@@ -79,6 +80,8 @@ func (r *Record) Decode(record []byte) (err error) {
 			err = cmp.Or(err, r.aliases[len(r.aliases)-1].Decode(f.Raw))
 		case 7:
 			r.ids = f.List(r.ids)
+		case 21:
+			r.skews = f.List(r.skews)
 		default:
 			err = cmp.Or(err, f.Unknown())
 		}
@@ -107,6 +110,8 @@ func (r *snapshotRecord) Append(e *handover.Enc) {
 		r.aliases[i].Append(&nested)
 		e.Bytes(12, nested)
 	}
+	e.List(21, r.skews...)
+	e.Bool(22, r.held)
 }
 
 // Decode sets the fields that a record has, and appends to slices. Byte slices refer to the record.
@@ -142,6 +147,10 @@ func (r *snapshotRecord) Decode(record []byte) (err error) {
 		case 12:
 			r.aliases = append(r.aliases, aliasRecord{})
 			err = cmp.Or(err, r.aliases[len(r.aliases)-1].Decode(f.Raw))
+		case 21:
+			r.skews = f.List(r.skews)
+		case 22:
+			r.held = f.Uint != 0
 		default:
 			err = cmp.Or(err, f.Unknown())
 		}
@@ -154,6 +163,7 @@ func (r *aliasRecord) Append(e *handover.Enc) {
 	e.Text(1, r.epoch)
 	r.numbers.appendList(e, 2)
 	e.Uint(3, uint64(r.lostAt))
+	e.List(4, r.skews...)
 }
 
 // Decode sets the fields that a record has, and appends to slices. Byte slices refer to the record.
@@ -168,6 +178,8 @@ func (r *aliasRecord) Decode(record []byte) (err error) {
 			r.numbers.decodeList(&f)
 		case 3:
 			r.lostAt = uint64(f.Uint)
+		case 4:
+			r.skews = f.List(r.skews)
 		default:
 			err = cmp.Or(err, f.Unknown())
 		}

@@ -10,6 +10,7 @@
 package replay
 
 import (
+	"math/rand/v2"
 	"sync/atomic"
 
 	"github.com/pushfleet/pushfleet/internal/config/knob"
@@ -30,6 +31,7 @@ type Config struct {
 type Pool struct {
 	config  Config
 	bytes   atomic.Int64
+	inFleet atomic.Bool // see SetInFleet
 	mirrors atomic.Bool // see Mirror
 }
 
@@ -64,6 +66,9 @@ func (p *Pool) release(entries []entry) {
 
 // Shard stores buffers outside the Go heap. The caller must serialize all calls to a shard and its buffers.
 type Shard struct {
+	// Renumbered is told the owner of a buffer whose standby must learn its number. It must not call the shard.
+	Renumbered func(owner uint32)
+
 	pool        *Pool
 	headers     []header
 	entries     []entry
@@ -105,6 +110,10 @@ func (s *Shard) Create(owner uint32) uint32 {
 		panic("replay: more buffers than users")
 	}
 	s.headers[i] = header{owner: owner, pos: s.start, base: s.start, polled: s.pool.config.Activity.total.Load()}
+	if s.pool.inFleet.Load() { // so that no number of an earlier buffer is valid in this one
+		s.headers[i].skew = rand.Uint32()
+		s.Buffer(i).Renumbered()
+	}
 	return i
 }
 

@@ -18,6 +18,7 @@ type Record struct {
 	incomplete bool          `handover:"19"`
 	aliases    []aliasRecord `handover:"12"`
 	ids        []uint64      `handover:"7"`
+	skews      []uint64      `handover:"21"` // see Buffer.skews
 }
 
 // snapshotRecord is a handover.KindRing record that carries a buffer to another node.
@@ -37,6 +38,8 @@ type snapshotRecord struct {
 	connected  bool          `handover:"11"`
 	incomplete bool          `handover:"19"`
 	aliases    []aliasRecord `handover:"12"`
+	skews      []uint64      `handover:"21"` // see Buffer.skews
+	held       bool          `handover:"22"`
 }
 
 //handover:record
@@ -44,6 +47,7 @@ type aliasRecord struct {
 	epoch   string       `handover:"1"`
 	numbers aliasNumbers `handover:"2"`
 	lostAt  uint64       `handover:"3"` // see savedLoss
+	skews   []uint64     `handover:"4"`
 }
 
 //handover:list
@@ -53,14 +57,14 @@ type aliasNumbers struct {
 
 func saveAliases(all []alias) (saved []aliasRecord) {
 	for _, a := range all {
-		saved = append(saved, aliasRecord{a.epoch, aliasNumbers{a.first, a.last, a.shift, a.since, a.sentAt}, savedLoss(a.lostAt)})
+		saved = append(saved, aliasRecord{a.epoch, aliasNumbers{a.first, a.last, a.shift, a.since, a.sentAt}, savedLoss(a.lostAt), a.skews})
 	}
 	return saved
 }
 
 func (r aliasRecord) alias() alias {
 	n := r.numbers
-	return alias{r.epoch, n.first, n.last, n.shift, n.since, n.sentAt, restoredLoss(r.lostAt, n.sentAt)}
+	return alias{r.epoch, n.first, n.last, n.shift, n.since, n.sentAt, restoredLoss(r.lostAt, n.sentAt), r.skews}
 }
 
 // savedLoss encodes the time of the last gap for all clients. The result is never 0, which stands for a missing field.

@@ -91,8 +91,8 @@ func transfer(t tester, from, to Buffer, q *Request) (received *Snapshot) {
 }
 
 func TestSizes(t *testing.T) {
-	if h, e := unsafe.Sizeof(header{}), unsafe.Sizeof(entry{}); h != 64 || e != 16 {
-		t.Errorf("a header has %d bytes and an entry has %d, want 64 and 16", h, e)
+	if h, e := unsafe.Sizeof(header{}), unsafe.Sizeof(entry{}); h != 72 || e != 24 {
+		t.Errorf("a header has %d bytes and an entry has %d, want 72 and 24", h, e)
 	}
 }
 

@@ -12,7 +12,7 @@ import (
 type Resume struct {
 	HasPos bool     // the client has sent a position
 	Epoch  bool     // that position is from this run of this node
-	After  uint32   // the position
+	After  uint32   // the position's number; Connect replaces it with the position
 	Groups []string // the client's groups whose messages are not replayed
 	Poll   bool
 	// ResumesBroadcasts says that the client has a position among the broadcasts, so they cause no gap.
@@ -23,23 +23,24 @@ type Resume struct {
 	Overflow uint32    // at least so many messages are missing, because a buffer was too small
 	Dropped  uint32    // see Buffer.NoteDrops
 	Pos      uint32    // the newest position; live messages have later positions
+	Skew     uint32    // of Pos
 
-	from    uint32 // the position before Messages
+	from    Place // before Messages
 	absence absence
 }
 
 // Message is a replayed message.
 type Message struct {
 	Msg slab.Ref
-	Pos uint32
+	Place
 }
 
 // From returns the client's position until the first of Messages has arrived.
-func (q *Resume) From() uint32 {
+func (q *Resume) From() Place {
 	if len(q.Messages) > 0 {
 		return q.from
 	}
-	return q.Pos
+	return Place{q.Pos, q.Skew}
 }
 
 // awaySince returns the time from which on the client may have missed fan-outs. See Activity.Missed for timeout.
@@ -56,17 +57,17 @@ func (q *Resume) Pause(now uint32) (pause time.Duration, known bool) {
 }
 
 // endAt sets the position that the client has after the replay.
-func (q *Resume) endAt(pos uint32) {
-	q.Pos = pos
+func (q *Resume) endAt(p Place) {
+	q.Pos, q.Skew = p.Pos, p.Skew
 	if len(q.Messages) > 0 {
-		q.Messages[len(q.Messages)-1].Pos = pos
+		q.Messages[len(q.Messages)-1].Place = p
 	}
 }
 
 // SkipHole moves the client past a new hole, for which it gets a gap now. It does nothing if a message came first.
 func (q *Resume) SkipHole(hole uint32) {
 	if hole == q.Pos+1 {
-		q.endAt(hole)
+		q.endAt(Place{hole, q.Skew})
 	}
 }
 
@@ -93,6 +94,9 @@ func (r *reader) wants(e entry) bool {
 
 // Connect records a new connection of the user, and fills q. q is nil if the client does not resume.
 func (b Buffer) Connect(q *Resume) {
+	if q != nil && q.Epoch {
+		q.After, q.Epoch = b.positionOf(q.After)
+	}
 	wasIdle := b.isIdle()
 	b.shard.idle.remove(b.index)
 	if wasIdle && (q == nil || !q.Epoch) { // The client that left is another client, and is still away.
@@ -119,7 +123,8 @@ func (b Buffer) StartLive(q *Resume) {
 	if b.count > 0 {
 		b.touch()
 	}
-	q.Pos, q.Messages, q.Gap = b.pos, nil, false
+	q.Messages, q.Gap = nil, false
+	q.endAt(b.Head())
 }
 
 // Replay fills q with the messages after a position.
@@ -132,9 +137,9 @@ func (b Buffer) Replay(after uint32, q *Resume) {
 	}
 	q.Gap = expired || holes || b.hasDropped(after)
 	if len(messages) > 0 {
-		q.from = messages[0].Pos - 1
+		q.from = b.placeAt(messages[0].Pos - 1)
 	}
-	q.endAt(b.pos)
+	q.endAt(b.Head())
 }
 
 // Between returns the messages between two positions for a connected client, with one reference each.
@@ -170,7 +175,7 @@ func (b Buffer) read(after, last uint32) (out []Message, expired, holes bool) {
 			expired = true
 		default:
 			messages.Retain(e.msg, 1)
-			out = append(out, Message{e.msg, r.pos})
+			out = append(out, Message{e.msg, Place{r.pos, e.skew}})
 		}
 	}
 	return out, expired, holes

@@ -41,7 +41,9 @@ type Snapshot struct {
 	aliases []alias
 	absence absence
 
-	incomplete bool // see Buffer.MarkIncomplete
+	incomplete bool     // see Buffer.MarkIncomplete
+	skews      []uint64 // of a whole buffer; see Buffer.skews
+	held       bool     // it is from a standby, which knows less about the client's absence
 }
 
 func (s *Snapshot) first() uint32 { return s.pos - uint32(len(s.entries)) }
@@ -53,6 +55,9 @@ func (s *Snapshot) Better(other *Snapshot, q *Request) bool {
 	if s.overflowed(q) != other.overflowed(q) {
 		return other.overflowed(q)
 	}
+	if s.held != other.held {
+		return other.held
+	}
 	return isAfter(s.pos, other.pos)
 }
 
@@ -60,6 +65,9 @@ func (s *Snapshot) Better(other *Snapshot, q *Request) bool {
 func (s *Snapshot) AddHole() {
 	s.entries = append(s.entries, entry{})
 	s.pos++
+	if s.skews != nil {
+		s.skews = append(s.skews, s.skews[len(s.skews)-1])
+	}
 }
 
 // NoteFanOut records a message to the client's groups that the snapshot's node may not have seen.
@@ -90,10 +98,11 @@ func (s *Snapshot) after(pos uint32) (entries []entry) {
 
 // alias maps the positions of a stopped node to a segment.
 type alias struct {
-	epoch                 string // empty for the buffer's own positions
-	first, last           uint32 // the range of that node's positions
-	shift                 uint32 // is added to give a local position
-	since, sentAt, lostAt uint32 // see absence
+	epoch                 string   // empty for the buffer's own positions
+	first, last           uint32   // the range of that node's positions
+	shift                 uint32   // is added to give a local position
+	since, sentAt, lostAt uint32   // see absence
+	skews                 []uint64 // of the positions up to last; see Buffer.skews
 }
 
 // lastFanOut returns the time of the last fan-out that a client of the stopped node may have missed.
@@ -126,22 +135,28 @@ func (b Buffer) addAlias(a alias) {
 	b.shard.aliases[b.index] = all[max(0, len(all)-aliasesMax):]
 }
 
-// locate returns the mapping for the position of a request.
-func (b Buffer) locate(q *Request) (alias, bool) {
+// locate returns the mapping for the position of a request, and the request with that position in place of its number.
+func (b Buffer) locate(q *Request) (_ alias, located Request, ok bool) {
+	located = *q
 	if push.SameEpoch(q.Epoch, b.shard.pool.config.Epoch) {
-		return alias{first: b.First(), last: b.pos}, !isAfter(q.After, b.pos)
+		ok = q.Whole
+		if !ok {
+			located.After, ok = b.positionOf(q.After)
+		}
+		return alias{first: b.First(), last: b.pos}, located, ok && !isAfter(located.After, b.pos)
 	}
 	for _, a := range b.shard.aliases[b.index] {
 		if push.SameEpoch(q.Epoch, a.epoch) {
-			return a, !isAfter(q.After, a.last)
+			located.After, ok = findNumber(q.After, a.last, a.skews)
+			return a, located, ok && !isAfter(located.After, a.last)
 		}
 	}
-	return alias{}, false
+	return alias{}, located, false
 }
 
 // Knows reports whether the position of a request is valid on this node.
 func (b Buffer) Knows(q *Request) bool {
-	_, ok := b.locate(q)
+	_, _, ok := b.locate(q)
 	return ok
 }
 
@@ -149,12 +164,13 @@ func (b Buffer) Knows(q *Request) bool {
 func (b Buffer) Cut(q *Request) { q.cut = b.pos }
 
 // Snapshot copies the buffer for a request. It returns nil if the position is not valid on this node.
-func (b Buffer) Snapshot(q *Request) *Snapshot {
-	a, ok := b.locate(q)
+func (b Buffer) Snapshot(request *Request) *Snapshot {
+	a, q, ok := b.locate(request)
 	if !ok {
 		return nil
 	}
-	s := &Snapshot{User: q.User, pool: b.shard.pool, pos: b.pos - a.shift, absence: b.remoteAbsence(&a, q)}
+	s := &Snapshot{User: q.User, pool: b.shard.pool, absence: b.remoteAbsence(&a, &q)}
+	s.pos = b.pos - a.shift + request.After - q.After // the other node counts from the client's number
 	s.earlier = b.shard.imported[b.index].ids
 	r := reader{pos: b.First() - a.shift, after: a.clamp(q.After)}
 	for e := range b.all {
@@ -170,6 +186,7 @@ func (b Buffer) Snapshot(q *Request) *Snapshot {
 	if q.Whole {
 		s.aliases = slices.Clone(b.shard.aliases[b.index])
 		s.incomplete = b.isIncomplete()
+		s.skews = b.skews()
 	}
 	if q.Follower && b.isIncomplete() {
 		s.AddHole()
@@ -205,10 +222,10 @@ func (b Buffer) remoteAbsence(a *alias, q *Request) absence {
 // the client gets a gap and the messages since its login.
 func (b Buffer) ResumeFrom(q *Request, s *Snapshot, out *Resume) {
 	after, gap := q.LoginPos, true
-	if a, ok := b.locate(q); ok {
-		after = a.clamp(q.After) + a.shift
-		gap = isAfter(a.first, q.After)
-		out.absence = b.remoteAbsence(&a, q)
+	if a, located, ok := b.locate(q); ok {
+		after = a.clamp(located.After) + a.shift
+		gap = isAfter(a.first, located.After)
+		out.absence = b.remoteAbsence(&a, &located)
 	} else if s != nil {
 		gap = s.overflowed(q)
 		out.absence = s.absence
@@ -256,7 +273,7 @@ func (b Buffer) Adopt(q *Request, s *Snapshot) {
 		b.MarkIncomplete()
 	}
 	shift := b.addSegment(slices.Concat(s.entries, b.newerThan(s, q, false))) - s.first()
-	for _, a := range append(s.aliases, alias{epoch: q.Epoch, first: s.first(), last: s.pos, since: s.absence.since}) {
+	for _, a := range append(s.aliases, alias{epoch: q.Epoch, first: s.first(), last: s.pos, since: s.absence.since, skews: s.skews}) {
 		a.first = a.clamp(s.first() - a.shift)
 		a.sentAt = latest(a.sentAt, s.absence.sentAt)
 		a.lostAt = latest(a.lostAt, s.absence.lostAt)

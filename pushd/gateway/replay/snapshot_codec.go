@@ -40,6 +40,8 @@ func (s *Snapshot) Encode(epoch string, put func(handover.Kind, handover.Enc)) {
 		connected:  !s.absence.closed,
 		incomplete: s.incomplete,
 		aliases:    saveAliases(s.aliases),
+		skews:      s.skews,
+		held:       s.held,
 	}
 	var e handover.Enc
 	saved.Append(&e)
@@ -123,7 +125,7 @@ func (d *Decoder) takeBuffer(data []byte) (*Snapshot, error) {
 	for _, at := range r.sentAt {
 		sentAt = latest(sentAt, uint32(at-1))
 	}
-	s := &Snapshot{User: r.user, pool: d.pool, pos: r.pos, earlier: r.earlier, incomplete: r.incomplete}
+	s := &Snapshot{User: r.user, pool: d.pool, pos: r.pos, earlier: r.earlier, incomplete: r.incomplete, skews: r.skews, held: r.held}
 	s.absence = absence{remote: true, closed: !r.connected, since: r.idleAt + uint32(offset), sentAt: offset.convert(sentAt)}
 	s.absence.lostAt = offset.convert(restoredLoss(r.lostAt, sentAt))
 	for _, saved := range r.aliases {

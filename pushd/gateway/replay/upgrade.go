@@ -106,6 +106,7 @@ func (c *Copier) send(b Buffer) {
 		arrival:    b.shard.arrivals[b.index],
 		incomplete: b.isIncomplete(),
 		aliases:    saveAliases(b.shard.aliases[b.index]),
+		skews:      b.skews(),
 	}
 	if b.extra == 0 {
 		saved.messages = c.names
@@ -139,6 +140,7 @@ func (b Buffer) Restore(r *Record, in *slab.Incoming, idle bool) (err error) {
 		if i < len(r.ids) {
 			entries[i].id = r.ids[i]
 		}
+		entries[i].skew = skewAt(r.skews, i+1)
 		if name == 0 {
 			continue
 		}
@@ -149,7 +151,9 @@ func (b Buffer) Restore(r *Record, in *slab.Incoming, idle bool) (err error) {
 	}
 	b.Clear()
 	b.extra = r.extra
+	b.skew = skewAt(r.skews, 0)
 	b.pushAll(entries)
+	b.skew = skewAt(r.skews, len(entries))
 	b.pos, b.base = r.pos, r.base
 	b.usedAt, b.leftAt, b.polled = r.usedAt, r.leftAt, r.polled
 	delete(b.shard.incomplete, b.index)

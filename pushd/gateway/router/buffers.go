@@ -12,6 +12,7 @@ func (s *shard) bufferOf(u uint32) (replay.Buffer, bool) {
 func (s *shard) ensureBuffer(u uint32) replay.Buffer {
 	if s.users[u].buffer == 0 {
 		s.users[u].buffer = s.buffers.Create(u)
+		s.restorePosition(u)
 	}
 	return s.buffers.Buffer(s.users[u].buffer)
 }
@@ -64,6 +65,7 @@ func (r *Router) Expire(now uint32) {
 	}
 	r.expireLogs()
 	r.Activity.Expire()
+	r.expirePositions(now)
 	ttl := uint32(r.knobs.ReplayTTL.Get().Milliseconds())
 	for i := range r.shards {
 		for more := true; more; {

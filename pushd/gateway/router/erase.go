@@ -2,7 +2,7 @@ package router
 
 import "github.com/pushfleet/pushfleet/pushd/gateway/replay"
 
-// Erase drops a user's replay buffer.
+// Erase drops a user's replay buffer, and the log that this node holds for the user as a standby.
 func (r *Router) Erase(user string) {
 	s, _ := r.lookup([]byte(user))
 	r.withBuffer(user, func(b replay.Buffer) {
@@ -12,4 +12,5 @@ func (r *Router) Erase(user string) {
 			s.remove(b.Owner())
 		}
 	})
+	r.forgetPosition(user)
 }

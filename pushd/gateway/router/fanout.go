@@ -21,7 +21,15 @@ func (g *Groups) SendLogged(name []byte, msg slab.Ref, mark uint64) (slab.Ref, R
 	defer g.mu.RUnlock()
 	g.Wanted.Published(name)
 	route := g.send(name)
-	msg, route.Tag = g.Logs.Of(name).Append(msg, mark, route.On.Has)
+	log := g.Logs.Of(name)
+	if !log.Exists() { // a log that begins now must not continue the former position, unless it gets the message
+		g.former.take(name)
+		log = g.Logs.Of(name)
+	}
+	msg, route.Tag = log.Append(msg, mark, route.On.Has)
+	if log.Exists() && route.Tag == 0 { // it may have ended just now
+		g.former.take(name)
+	}
 	return msg, route
 }
 

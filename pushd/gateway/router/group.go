@@ -46,6 +46,8 @@ type Groups struct {
 	known func(group bool, name []byte, known bool) // see Config
 	turn  func(group bool, name []byte, there bool)
 
+	former formerGroups
+
 	mu        sync.RWMutex
 	byRow     []group
 	count     int64 // of the groups with members

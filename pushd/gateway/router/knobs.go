@@ -20,6 +20,8 @@ type Knobs struct {
 	ReplayTTL      *replay.TTL
 	ReplayMessages *knob.Int // per user
 	ReplayBytes    *knob.Int // per node
+	PositionTTL    *knob.Duration
+	PositionBytes  *knob.Int // per node
 	LogMessages    *knob.Int // per group
 	LogBytes       *knob.Int // per node
 	RetainTTL      *knob.Duration
@@ -30,10 +32,13 @@ type Knobs struct {
 // replayBytesLeast is the default of each replay budget on a small machine.
 const replayBytesLeast = 64 << 20
 
+const positionBytesLeast = 16 << 20
+
 // FollowMemory raises the defaults that limit the number of users or groups to fit the memory, in bytes.
 func (k Knobs) FollowMemory(memory int64) {
 	k.GroupsMax.RaiseDefault(memory / (4 << 10) &^ 0xffff)
 	k.ReplayBytes.RaiseDefault(memory / 64 &^ (16<<20 - 1))
+	k.PositionBytes.RaiseDefault(memory / 256 &^ (16<<20 - 1))
 	k.LogBytes.RaiseDefault(memory / 64 &^ (16<<20 - 1))
 }
 
@@ -77,8 +82,14 @@ func NewKnobs(r *knob.Registry) Knobs {
 		ReplayMessages: r.Int(knob.Spec{Name: "replay.messages_max", Unit: "messages", Risk: knob.Low,
 			Help: `Number of recent messages that are kept for each user, so that they can be replayed when a client resumes. A client that missed more than this number is notified of the loss with a "gap" frame.`}, 32, 0, 4096),
 		ReplayBytes: r.Bytes(knob.Spec{Name: "replay.bytes_max", Risk: knob.Low,
-			Help: "Memory limit for all replay buffers. Beyond this limit, the least recently used buffers are discarded."},
+			Help: "Memory limit for all replay buffers. Beyond this limit, the least recently used buffers are discarded. The messages that a node holds as the standby of other nodes can take the same amount again."},
 			replayBytesLeast, 0, 64<<30),
+		PositionTTL: r.Duration(knob.Spec{Name: "replay.position_ttl", Risk: knob.Low,
+			Help: `How long the position of a user or group is kept after its replay buffer. A client that returns within this time gets no "gap" frame if it has missed nothing.`},
+			24*time.Hour, 0, 7*24*time.Hour),
+		PositionBytes: r.Bytes(knob.Spec{Name: "replay.position_bytes_max", Risk: knob.Low,
+			Help: `Memory limit for the positions that "replay.position_ttl" keeps. Beyond this limit, the oldest positions are discarded.`},
+			positionBytesLeast, 0, 64<<30),
 		LogMessages: r.Int(knob.Spec{Name: "replay.group_messages_max", Unit: "messages", Risk: knob.Low,
 			Help: `Number of recent messages that are kept for replay in each group with resumable subscriptions. A client that missed more than this number is notified of the loss with a "gap" frame.`}, 1024, 0, 65536),
 		LogBytes: r.Bytes(knob.Spec{Name: "replay.group_bytes_max", Risk: knob.Low,

@@ -69,7 +69,7 @@ func (b *bench) publish(user, text string, deadline uint32) ([]push.Handle, uint
 	r := b.message(text, deadline)
 	h, pos, o := b.Route([]byte(user), r, 0, nil)
 	b.msgs.Release(r)
-	return h, pos, o
+	return h, pos.Pos, o
 }
 
 type modelMsg struct {

@@ -2,7 +2,6 @@ package router
 
 import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
-	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
 // This file moves replay buffers between nodes. Package replay describes the steps.
@@ -18,8 +17,8 @@ func (r *Router) Cut(q *replay.Request) {
 	r.withBuffer(q.User, func(b replay.Buffer) { b.Cut(q) })
 }
 
-// WriteSnapshot encodes a snapshot for another node. It does not call put if the position is unknown.
-func (r *Router) WriteSnapshot(q *replay.Request, put func(handover.Kind, handover.Enc)) {
+// Snapshot copies a buffer for another node. It returns nil if the position is unknown.
+func (r *Router) Snapshot(q *replay.Request) (snapshot *replay.Snapshot) {
 	for _, group := range q.Groups {
 		switch {
 		case r.Activity.IsWatched(group), r.KnowsGroup([]byte(group)):
@@ -29,12 +28,8 @@ func (r *Router) WriteSnapshot(q *replay.Request, put func(handover.Kind, handov
 			r.Activity.AssumeSent(group)
 		}
 	}
-	var snapshot *replay.Snapshot
 	r.withBuffer(q.User, func(b replay.Buffer) { snapshot = b.Snapshot(q) })
-	if snapshot != nil {
-		snapshot.Encode(q.Epoch, put)
-		snapshot.Release()
-	}
+	return snapshot
 }
 
 // NewDecoder returns a decoder for the snapshots of other nodes.

@@ -13,7 +13,12 @@ import (
 func transfer(t *testing.T, from, to *bench, request *replay.Request) (snapshot *replay.Snapshot) {
 	t.Helper()
 	decoder := to.NewDecoder()
-	from.WriteSnapshot(request, func(kind handover.Kind, record handover.Enc) {
+	original := from.Snapshot(request)
+	if original == nil {
+		return nil
+	}
+	defer original.Release()
+	original.Encode(request.Epoch, func(kind handover.Kind, record handover.Enc) {
 		var err error
 		snapshot, err = decoder.Take(kind, record)
 		if err != nil {

@@ -61,15 +61,18 @@ func (r *Router) NoteDrops(h push.Handle, head Link, n uint32) {
 
 // ReservePos returns a position for a frame that cannot be replayed, or 0 if the user has other clients.
 // If the frame is lost, the client resumes from an earlier position and gets a gap.
-func (r *Router) ReservePos(h push.Handle, head Link) (pos uint32) {
-	r.withSoleBuffer(h, head, func(b replay.Buffer) { pos = b.AddHole() })
-	return pos
+func (r *Router) ReservePos(h push.Handle, head Link) (at replay.Place) {
+	r.withSoleBuffer(h, head, func(b replay.Buffer) {
+		b.AddHole()
+		at = b.Head()
+	})
+	return at
 }
 
 // ForceGap gives q a gap, which the next resume repeats if the frame is lost.
 func (r *Router) ForceGap(h push.Handle, head Link, q *replay.Resume) {
 	if !q.Gap {
-		q.SkipHole(r.ReservePos(h, head))
+		q.SkipHole(r.ReservePos(h, head).Pos)
 	}
 	q.Gap = true
 }

@@ -64,13 +64,13 @@ func TestPositionWithoutMessagesStaysGood(t *testing.T) {
 	}
 	churn()
 	b.Drop(h(1), l)
-	q = &replay.Resume{HasPos: true, Epoch: true, After: told}
+	q = &replay.Resume{HasPos: true, Epoch: true, After: told.Number()}
 	if l = b.login(t, "u", 2, q); q.Gap || q.From() != told {
 		t.Fatalf("nothing was published, yet position %d is unknown: %+v", told, q)
 	}
 	b.Drop(h(2), l)
 	b.publish("u", "missed", 0)
-	q = &replay.Resume{HasPos: true, Epoch: true, After: told}
+	q = &replay.Resume{HasPos: true, Epoch: true, After: told.Number()}
 	l = b.login(t, "u", 3, q)
 	if q.Gap || len(q.Messages) != 1 || q.From() != told {
 		t.Fatalf("the message published meanwhile is not there: %+v", q)
@@ -79,7 +79,7 @@ func TestPositionWithoutMessagesStaysGood(t *testing.T) {
 	b.Drop(h(3), l)
 	b.now += 1000
 	b.Expire(b.now)
-	q = &replay.Resume{HasPos: true, Epoch: true, After: told}
+	q = &replay.Resume{HasPos: true, Epoch: true, After: told.Number()}
 	if b.login(t, "u", 4, q); !q.Gap {
 		t.Fatalf("position %d is known although the ring is gone: %+v", told, q)
 	}

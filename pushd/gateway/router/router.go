@@ -87,6 +87,7 @@ type Router struct {
 	mem     *slab.Mapping
 
 	shards      [shards]shard
+	standby     atomic.Pointer[Standby] // nil while the node has no peers
 	ending      atomic.Bool
 	copying     atomic.Bool // neither process of an upgrade deletes a replay buffer during the copy
 	replayBytes replayBudget
@@ -119,6 +120,7 @@ func New(c Config) (*Router, error) {
 	r.buffers = replay.NewPool(replay.Config{Messages: c.Messages, MessagesMax: c.Knobs.ReplayMessages, Activity: r.Activity, Clock: c.Clock, Epoch: c.Epoch})
 	r.Logs = grouplog.New(grouplog.Config{Loops: r.loops, Groups: groups, Messages: c.Messages, Clock: c.Clock, Nanos: c.Nanos,
 		MessagesMax: c.Knobs.LogMessages, BytesMax: replayBudget{c.Knobs.LogBytes, c.Messages}, GroupsMax: c.Knobs.GroupsMax, TTL: c.Knobs.ReplayTTL})
+	r.watchLogs()
 	r.replayBytes = replayBudget{c.Knobs.ReplayBytes, c.Messages}
 	r.Presence.init(c.Presence, c.Knobs.PresenceMax)
 	r.Presence.turn = c.MemberTurn
@@ -186,19 +188,23 @@ func (r *Router) lookup(user []byte) (s *shard, tag uint32) {
 // own, and pos is its position; otherwise pos is 0.
 //
 // mark is what the message is called on all nodes, 0 nothing.
-func (r *Router) Route(user []byte, msg slab.Ref, mark uint64, dst []push.Handle) (handles []push.Handle, pos uint32, o message.Outcome) {
+func (r *Router) Route(user []byte, msg slab.Ref, mark uint64, dst []push.Handle) (handles []push.Handle, pos replay.Place, o message.Outcome) {
 	s, tag := r.lookup(user)
 	s.mu.Lock()
 	_, u := s.find(tag, user)
+	if s.users[u].buffer == 0 {
+		s.former.Take(user)
+	}
 	if u == 0 {
 		s.mu.Unlock()
-		return dst, 0, message.Absent
+		return dst, pos, message.Absent
 	}
 	n, held := len(dst), false
 	if b, ok := s.bufferOf(u); ok {
 		if b.Imported(mark) {
+			b.Renumbered()
 			s.mu.Unlock()
-			return dst, 0, message.Duplicate
+			return dst, pos, message.Duplicate
 		}
 		pos, held = b.Append(msg, mark)
 	}

@@ -60,7 +60,7 @@ func TestHolesOfPollsAreFreed(t *testing.T) {
 		if i%100 == 0 {
 			b.publish("u", "held", 0)
 		}
-		q.After = b.ReservePos(h(1), l)
+		q.After = b.ReservePos(h(1), l).Number()
 		b.Drop(h(1), l)
 		b.withBuffer("u", func(buffer replay.Buffer) {
 			if n := buffer.Pos() - buffer.First(); n > 4 {

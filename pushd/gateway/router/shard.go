@@ -26,6 +26,7 @@ type shard struct {
 	sessions uint32 // user-session pairs
 	buffers  *replay.Shard
 
+	former    former[replay.Last]
 	suspended map[suspended]int // how often
 }
 
@@ -61,7 +62,7 @@ const tableMin = 16
 func shardUsers(users int) int64 { return int64(users)/shards*6/5 + 256 }
 
 // space is more than a shard of n users takes; address space only.
-func space(n int64) int64 { return n*512 + 1<<20 }
+func space(n int64) int64 { return n*512 + 2<<20 }
 
 func (s *shard) open(r *Router, m *slab.Mapping, index uint32, n int64) {
 	table := int64(tableMin)
@@ -72,6 +73,7 @@ func (s *shard) open(r *Router, m *slab.Mapping, index uint32, n int64) {
 	s.table, s.users, s.links = slab.Take[slot](m, table), slab.Take[user](m, n+1), slab.Take[link](m, 4*n+1)
 	s.blocks = slab.Take[block](m, 4*n+1)
 	s.buffers = r.buffers.NewShard(m, n)
+	s.buffers.Renumbered = s.renumbered
 }
 
 // Link names one session of one user: shard (6 bits), whether it is a further

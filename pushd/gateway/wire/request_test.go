@@ -173,12 +173,13 @@ func TestTheNewestPositionCounts(t *testing.T) {
 	}
 	f("last=e1-7", "", "e1-7")
 	f("last=e1-7", "e1-9", "e1-9")
-	f("last=e1-9", "e1-7", "e1-9")
+	f("last=e1-9", "e1-7", "e1-7") // N has no order
+	f("last=e1-7-5", "e1-9-4", "e1-7-5")
 	f("last=e1-9", "e2-7", "e2-7") // of another start: the URL is the older
 	f("last=e1-7&lastEventId=e1-8", "", "e1-8")
 	f("lastEventId=e1-8", "", "e1-8")
 	f("last=e1-7&last=e1-9", "", "e1-9")
-	f("last=e1-9&last=e1-7", "", "e1-9")
+	f("last=e1-9&last=e1-7", "", "e1-7")
 	f("last=e1-9&last=e2-7", "", "e2-7")
 	f("last=&last=e1-7&last=", "", "e1-7")
 	f("lastEventId=e1-7&lastEventId=e1-8", "", "e1-8")

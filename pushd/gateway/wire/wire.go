@@ -217,7 +217,7 @@ func newest(first, second string) string {
 	a, ok1 := ParsePos(first)
 	b, ok2 := ParsePos(second)
 	order := cmp.Or(cmp.Compare(b.Stored, a.Stored), cmp.Compare(b.Groups, a.Groups))
-	if first == "" || ok2 && (!ok1 || order > 0 || order == 0 && a.Epoch == b.Epoch && b.N > a.N) {
+	if first == "" || ok2 && (!ok1 || order > 0) {
 		return second
 	}
 	return first

@@ -28,6 +28,7 @@ type Parts struct {
 	QueueAccounted      uint64
 	QueueHeadOff        uint64
 	QueueSealed         uint64
+	PositionSkew        uint64
 }
 
 // Append adds the fields to e.
@@ -121,6 +122,7 @@ func (r *Conn) Append(e *Enc) {
 		r.Refusals[i].Append(&nested)
 		e.Bytes(90, nested)
 	}
+	e.Uint(91, uint64(r.PositionSkew))
 }
 
 // Decode sets the fields that a record has, and appends to slices. Byte slices refer to the record.
@@ -254,6 +256,8 @@ func (r *Conn) Decode(record []byte) (err error) {
 		case 90:
 			r.Refusals = append(r.Refusals, Refusal{})
 			err = cmp.Or(err, r.Refusals[len(r.Refusals)-1].Decode(f.Raw))
+		case 91:
+			r.PositionSkew = uint64(f.Uint)
 		default:
 			err = cmp.Or(err, f.Unknown())
 		}

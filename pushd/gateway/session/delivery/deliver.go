@@ -12,6 +12,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
@@ -87,7 +88,7 @@ func (d *Delivery) Item(it *reactor.Item) {
 		d.settled(it.Receipt, push.DropGone)
 		return
 	}
-	d.settled(it.Receipt, d.positions.ToUser(it.H.Slot(), c, it.Msg, it.Pos))
+	d.settled(it.Receipt, d.positions.ToUser(it.H.Slot(), c, it.Msg, replay.Place{Pos: it.Pos, Skew: it.Skew}))
 }
 
 // beginLoss lets the losses of one turn share a gap, because all its items were queued before the turn began.

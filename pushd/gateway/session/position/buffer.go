@@ -15,21 +15,21 @@ import (
 // A replay can be longer than the queue. The part that does not fit stays in the user's replay buffer, followed by
 // new messages, and is fetched from there as the socket drains.
 
-// ToUser delivers an ordinary message whose position in the user's replay buffer is pos, or 0 if it has none.
+// ToUser delivers an ordinary message whose position in the user's replay buffer is at, which is zero if it has none.
 // ToUser takes over the reference, and returns the outcome for the publisher's receipt.
-func (t *Tracker) ToUser(slot uint32, c *conn.Conn, msg slab.Ref, pos uint32) push.DropReason {
-	if pos != 0 && t.behind(slot) {
+func (t *Tracker) ToUser(slot uint32, c *conn.Conn, msg slab.Ref, at replay.Place) push.DropReason {
+	if at.Pos != 0 && t.behind(slot) {
 		t.queues.Bin().Release(msg)
 		return receipt.Kept
 	}
-	if pos != 0 && c.Is(conn.FlagResume) {
-		isNew := t.advance(slot, c, pos)
+	if at.Pos != 0 && c.Is(conn.FlagResume) {
+		isNew := t.advance(slot, c, at)
 		if !isNew {
 			t.queues.Bin().Release(msg)
 			return push.DropNone
 		}
 	}
-	return t.offerOnce(slot, c, msg, pos)
+	return t.offerOnce(slot, c, msg, at.Number())
 }
 
 // NumberForPoll returns the position that a group message has for a poll, or 0. With that position, the next poll
@@ -39,11 +39,11 @@ func (t *Tracker) NumberForPoll(slot uint32, c *conn.Conn, m GroupMessage) uint3
 	if !c.Is(conn.FlagResume) || t.behind(slot) || t.logs.replayable(h, m) {
 		return 0
 	}
-	pos := t.node.Router.ReservePos(h, c.Users)
-	if pos != 0 {
-		t.advance(slot, c, pos)
+	at := t.node.Router.ReservePos(h, c.Users)
+	if at.Pos != 0 {
+		t.advance(slot, c, at)
 	}
-	return pos
+	return at.Number()
 }
 
 // PollComplete records that a poll ends with all group messages and broadcasts that have reached its loop.
@@ -58,34 +58,34 @@ func (t *Tracker) isReplaying(slot uint32) bool { return len(t.replaying) > 0 &&
 
 // bufferPosition returns the position of the last queued message, without the parts for the store.
 func (t *Tracker) bufferPosition(slot uint32) string {
-	return string(wire.Pos{Epoch: t.node.Epoch, N: t.states[slot].queued}.Append(nil))
+	return string(wire.Pos{Epoch: t.node.Epoch, N: t.states[slot].place().Number()}.Append(nil))
 }
 
 // advance moves a connection to the position of a live message, and reports whether the message is new. It first
 // queues earlier messages that have not arrived, because a publisher is late or the loop queue was full.
-func (t *Tracker) advance(slot uint32, c *conn.Conn, pos uint32) bool {
-	switch cursor.Live(int64(int32(pos-t.states[slot].queued)), false) {
+func (t *Tracker) advance(slot uint32, c *conn.Conn, at replay.Place) bool {
+	switch cursor.Live(int64(int32(at.Pos-t.states[slot].queued)), false) {
 	case cursor.None:
 		return false
 	case cursor.Fetch:
-		missed, lacks := t.node.Router.Missed(t.conns.Handle(slot), c.Users, t.states[slot].queued, pos)
+		missed, lacks := t.node.Router.Missed(t.conns.Handle(slot), c.Users, t.states[slot].queued, at.Pos)
 		t.checkReplay(slot, c, lacks, "", "")
 		for _, m := range missed {
 			t.offerReplayed(slot, c, m)
 		}
 	}
-	t.states[slot].queued = pos
+	t.states[slot].moveTo(at)
 	return true
 }
 
 // startAt puts a connection at a position of its replay buffer, and returns the whole position for the client.
-func (t *Tracker) startAt(slot uint32, c *conn.Conn, pos uint32) string {
-	t.states[slot].queued = pos
+func (t *Tracker) startAt(slot uint32, c *conn.Conn, at replay.Place) string {
+	t.states[slot].moveTo(at)
 	b := t.stored.table.sole(slot, c)
 	if b == nil {
 		return t.bufferPosition(slot)
 	}
-	b.pos = pos
+	b.pos = at.Number()
 	return t.stored.frames.position(slot, c)
 }
 
@@ -93,7 +93,7 @@ func (t *Tracker) startAt(slot uint32, c *conn.Conn, pos uint32) string {
 func (t *Tracker) replay(slot uint32, c *conn.Conn, q *replay.Resume, last, start string) {
 	t.countReturn(slot, c, q, last)
 	t.checkReplay(slot, c, q.Gap, last, start)
-	t.states[slot].queued = q.From()
+	t.states[slot].moveTo(q.From())
 	for i, m := range q.Messages {
 		if c.Is(conn.FlagResume) && !t.queues.Room(&c.Queue, int(t.node.Messages.Meta(m.Msg).Len)) {
 			for _, rest := range q.Messages[i:] {
@@ -103,14 +103,14 @@ func (t *Tracker) replay(slot uint32, c *conn.Conn, q *replay.Resume, last, star
 			return
 		}
 		t.offerReplayed(slot, c, m)
-		t.states[slot].queued = m.Pos
+		t.states[slot].moveTo(m.Place)
 	}
 	delete(t.replaying, slot)
 }
 
 func (t *Tracker) offerReplayed(slot uint32, c *conn.Conn, m replay.Message) {
 	if !t.dropDeleted(m.Msg) {
-		t.offerOnce(slot, c, m.Msg, m.Pos)
+		t.offerOnce(slot, c, m.Msg, m.Number())
 	}
 }
 
@@ -133,7 +133,7 @@ func (t *Tracker) publishedAt(msg slab.Ref) time.Time {
 }
 
 func (t *Tracker) continueReplay(slot uint32, c *conn.Conn) {
-	q := &replay.Resume{Gap: true, Pos: t.states[slot].queued} // with a further user there is no position to continue from
+	q := &replay.Resume{Gap: true, Pos: t.states[slot].queued, Skew: t.states[slot].skew} // with a further user there is no position to continue from
 	if c.Is(conn.FlagResume) {
 		q = t.node.Router.Continue(t.conns.Handle(slot), c.Users, t.states[slot].queued)
 	}

@@ -38,7 +38,7 @@ func (t *Tracker) joinedLate(slot uint32, c *conn.Conn) {
 		}
 		hole := t.node.Router.Complete(user, true)
 		if hole == t.states[slot].queued+1 && c.Queue.Count == 0 && !t.behind(slot) {
-			gap.Pos = t.startAt(slot, c, hole)
+			gap.Pos = t.startAt(slot, c, replay.Place{Pos: hole, Skew: t.states[slot].skew})
 		}
 	}
 	t.sendGap(slot, c, gap)

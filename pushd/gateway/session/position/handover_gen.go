@@ -9,9 +9,11 @@ import (
 // saveFields copies the numbered fields to d.
 func (s *state) saveFields(d *handover.Conn) {
 	d.PositionQueued = uint64(s.queued)
+	d.PositionSkew = uint64(s.skew)
 }
 
 // restoreFields copies the numbered fields from d.
 func (s *state) restoreFields(d *handover.Conn) {
 	s.queued = uint32(d.PositionQueued)
+	s.skew = uint32(d.PositionSkew)
 }

@@ -17,7 +17,7 @@ func routed(r *sessiontest.Rig, user, data string) []reactor.Item {
 	var items []reactor.Item
 	for _, h := range hs {
 		r.Node.Messages.Retain(ref, 1)
-		items = append(items, reactor.Item{H: h, Msg: ref, Pos: pos})
+		items = append(items, reactor.Item{H: h, Msg: ref, Pos: pos.Pos})
 	}
 	r.Node.Messages.Release(ref)
 	return items

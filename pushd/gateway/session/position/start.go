@@ -112,7 +112,7 @@ func (s *Start) Finish(timeoutMS uint32, greet func(pos string)) {
 	case s.resume == nil:
 		greet("")
 		t.replay(s.slot, s.conn, &replay.Resume{Gap: s.request.Last != ""}, s.request.Last, "")
-	case p.Epoch != "" && p.Epoch != t.node.Epoch && t.others != nil:
+	case p.Epoch != "" && !s.resume.Epoch && t.others != nil:
 		greet(s.last) // it stays valid until the client gets a position of this node
 		s.checkLists(timeoutMS)
 		s.resumeFromPeer(p, timeoutMS)
@@ -163,7 +163,7 @@ func (s *Start) checkLists(timeoutMS uint32) {
 func (s *Start) resumeFromPeer(p wire.Pos, timeoutMS uint32) {
 	t := s.tracker
 	q := s.resume
-	t.states[s.slot].queued = q.Pos
+	t.states[s.slot].moveTo(q.From())
 	if len(s.request.Subscriptions) > 0 || len(s.groups) > len(q.Groups) {
 		t.Announce(s.slot, nil, s.groups)
 	}

@@ -119,7 +119,7 @@ func (m *Mailboxes) addMissing(slot uint32, c *conn.Conn) {
 		b := m.add(slot, tag)
 		if b != nil {
 			b.Came = store.CameFirst
-			b.pos = m.tracker.states[slot].queued
+			b.pos = m.tracker.states[slot].place().Number()
 			b.unbound = tag == toGroups
 			if b.unbound {
 				m.tracker.admissions.postpone(b, 0)

@@ -19,6 +19,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
@@ -52,12 +53,17 @@ type Tracker struct {
 	pollWaits map[uint32]pollWait     // by slot
 }
 
-// state is the position of one connection. It has 4 bytes.
+// state is the position of one connection. It has 8 bytes.
 //
 //handover:state
 type state struct {
 	queued uint32 `handover:"20"` // the position in the replay buffer of the last queued message
+	skew   uint32 `handover:"91"` // see replay.Place
 }
+
+func (s *state) place() replay.Place { return replay.Place{Pos: s.queued, Skew: s.skew} }
+
+func (s *state) moveTo(at replay.Place) { s.queued, s.skew = at.Pos, at.Skew }
 
 // JoinFunc adds a connection to a group.
 type JoinFunc func(slot uint32, c *conn.Conn, group string, origin router.Origin) error

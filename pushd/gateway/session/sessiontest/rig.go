@@ -206,7 +206,7 @@ func (r *Rig) route(user string, ref slab.Ref) (int, error) {
 	var items []reactor.Item
 	for _, h := range hs {
 		r.Node.Messages.Retain(ref, 1)
-		items = append(items, reactor.Item{H: h, Msg: ref, Pos: pos})
+		items = append(items, reactor.Item{H: h, Msg: ref, Pos: pos.Pos, Skew: pos.Skew})
 	}
 	n := r.Loop.Post(items)
 	r.Node.Messages.Release(ref)
