@@ -19,7 +19,7 @@ func knobClasses() []knobClass {
 		{knobs: "broadcast.slice close.wait conn.* gc.percent history.* log.* message.* profile.* queue.* read.* replay.* slow.* " +
 			"socket.* stats.* user.* websocket.* write.* app.NAME.queue_bytes_max"},
 		{nodeWide: true, knobs: "accept.* app.NAME.conns_max app.NAME.publish_rate_max broadcast.rate_max conns.buffer_bytes_max conns.max " +
-			"gc.hold_while_backlog gc.memory_limit groups.max loop.* memory.* replay.bytes_max replay.group_bytes_max"},
+			"gc.hold_while_backlog gc.memory_limit groups.max inbox.items_max memory.* replay.bytes_max replay.group_bytes_max"},
 		{knobs: "tls.* handshake.* heartbeat.* conns.allow conns.allow_plain conns.deny conns.address_max", lacks: "the clients' networks, addresses and TLS"},
 		{knobs: "groups.open groups.public groups.history client_publish.* orders.* tokens.*", lacks: "the clients' rights"},
 		{knobs: "dispatch.* drain.* reconnect.*", lacks: "clients that choose when and where to connect"},
