@@ -78,5 +78,5 @@ func TestNodeWithRealUsersNeedsTestFleet(t *testing.T) {
 	for _, command := range []string{"flood -n 1 --for 1ms", "msggen --count 1", "soak -n 1 --for 1ms", "broadcast -n 1", "demo --for 1m"} {
 		f(command, app.ExitUsage)
 	}
-	f("msggen --count 1 --test-fleet --allow-invalid", app.ExitFine)
+	f("msggen --count 1 --rate 1/s --test-fleet", app.ExitFine)
 }

@@ -53,7 +53,7 @@ func TestBusyUserDoesNotPushOutAQuietOne(t *testing.T) {
 	}
 }
 
-// Only the first replica has a node with a cleaner, as during a rollback, and it does not lead.
+// Only the first replica has a node here, so it must lead to clean.
 func TestThreeReplicasAreCleaned(t *testing.T) {
 	t.Parallel()
 	s, replicas, _ := inboxtest.NewReplicas(t, 8<<30, 8<<30, 8<<30)
@@ -62,15 +62,17 @@ func TestThreeReplicasAreCleaned(t *testing.T) {
 	x.Await("the nodes to apply the limit", func() bool { return provision.CountLimitOf(x.Log.Info()).ByNodes })
 	x.Fill(300, busy)
 	x.Close()
-	x.Await("another leader", func() bool {
-		ctx, cancel := context.WithTimeout(t.Context(), streams.RequestTimeout)
-		defer cancel()
-		return replicas[0].Replica.StepDown(ctx) == nil
-	})
 	x = inboxtest.OpenWith(t, s, func(c *inboxtest.Config) {
 		c.Streams.Replicas = 3
 		c.Copy.Dir = filepath.Join(t.TempDir(), "copy")
 	}, knobs...)
+	x.Await("the first replica to lead", func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), streams.RequestTimeout)
+		defer cancel()
+		_, _ = replicas[1].Replica.StepDown(ctx), replicas[2].Replica.StepDown(ctx) // the next round tries again
+		info, err := x.Client.LeaderInfo(ctx, streams.Messages)
+		return err == nil && streams.StateOf(info, 0).Leader == x.Client.Conn.ConnectedServerName()
+	})
 	awaitStored(x, 3)
 	x.Await("the newest messages", func() bool { return slices.Equal(inboxtest.Texts(x.Fetch("busy", 0)), []string{"298", "299"}) })
 }
@@ -126,7 +128,7 @@ func TestSurplusIsIgnoredUntilItIsDeleted(t *testing.T) {
 	}
 }
 
-func TestServerKeepsTheLimitWhileANodeCannotApplyIt(t *testing.T) {
+func TestNodesTakeTheLimitOverFromTheServer(t *testing.T) {
 	t.Parallel()
 	s := inboxtest.NewServer(t)
 	external := inboxtest.OpenWith(t, s, func(c *inboxtest.Config) {
@@ -137,18 +139,8 @@ func TestServerKeepsTheLimitWhileANodeCannotApplyIt(t *testing.T) {
 	external.Store("quiet", "", "waits")
 	awaitStored(external, 7)
 	external.Close()
-	x := inboxtest.OpenWith(t, s, func(c *inboxtest.Config) {
-		c.Peers = func() (_, _ []string) { return nil, []string{"other"} }
-	}, "inbox.messages_max", "2", "inbox.trim_max", "10")
+	x := inboxtest.OpenWith(t, s, func(*inboxtest.Config) {}, "inbox.messages_max", "2", "inbox.trim_max", "10")
 	x.Await("the lower limit", func() bool { return provision.CountLimitOf(x.Log.Info()).Current == 2 })
-	for range 2 {
-		polled := x.Log.Info()
-		x.Await("a poll", func() bool { return x.Log.Info() != polled })
-	}
-	if limit := x.Log.Info().Config.MaxMsgsPerSubject; limit != 3 {
-		t.Fatalf("the server keeps %d messages", limit)
-	}
-	inboxtest.OpenWith(t, s, func(c *inboxtest.Config) { c.Node = "other" }, "inbox.messages_max", "2")
 	x.Await("the nodes to apply the limit", func() bool { return provision.CountLimitOf(x.Log.Info()).ByNodes })
 	x.Expect(x.Fetch("busy", 0), "8", "9")
 	if !x.Fetch("busy", 0).Missed || x.Fetch("quiet", 0).Missed {
