@@ -1,7 +1,6 @@
 package routing
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
 	"time"
@@ -67,7 +66,7 @@ const (
 	heldCopyBytes   = 32
 	heldMessageCost = 64 // is added to the size of a body
 	endedCopiesMax  = 8  // of a name
-	shareOfHeldLog  = 8  // keeps one busy name from using all memory
+	evictedShare    = 8  // of the limit, so that few messages cause a search
 )
 
 type copyState uint8
@@ -282,148 +281,6 @@ func (gw *gateway) loseHeld(m *markers) {
 				gw.dropHeld(name)
 			}
 		}
-	}
-}
-
-// checkRepeat drops a log that has begun after the first copy of a message. Its gateway may only now get the message.
-func (gw *gateway) checkRepeat(m *Message) {
-	h := &gw.held
-	if len(h.of(m.To)) > 0 {
-		step, _ := h.host.Identify(m.Body)
-		if !slices.ContainsFunc(h.messages[m.To], func(old HeldMessage) bool { return old.Step == step }) {
-			gw.dropHeld(m.To)
-		}
-	}
-}
-
-// hold adds a message to the log of its name, and reports whether there is one.
-func (gw *gateway) hold(m *Message, now time.Duration) bool {
-	h := &gw.held
-	copies := h.of(m.To)
-	if len(copies) == 0 {
-		return false
-	}
-	step, id := h.host.Identify(m.Body)
-	messages := h.messages[m.To]
-	if id != 0 && hasID(messages, id, now-gw.host.Limits().DedupWindow) {
-		for _, c := range copies { // a gateway that lacks the first attempt counts the publisher's retry
-			if !c.isOver() {
-				h.noteMissing(c.offerKey)
-			}
-		}
-		return true
-	}
-	for i := range copies {
-		copies[i].head += step
-	}
-	if messages == nil {
-		h.expireFrom(m.To, now)
-	}
-	messages = append(messages, HeldMessage{step, now, bytes.Clone(m.Body), id})
-	h.messages[m.To] = messages
-	h.bytes += heldMessageCost + len(m.Body)
-	limits := h.host.HoldLimits()
-	most := limits.GroupMessages
-	if m.To.IsUser() {
-		most = limits.UserMessages
-	}
-	gw.dropMessages(m.To, len(messages)-most)
-	if h.bytes > limits.Bytes {
-		gw.evictHeld(limits.Bytes - limits.Bytes/shareOfHeldLog)
-	}
-	return true
-}
-
-func hasID(messages []HeldMessage, id uint64, since time.Duration) bool {
-	for i := len(messages) - 1; i >= 0 && messages[i].At > since; i-- {
-		if messages[i].id == id {
-			return true
-		}
-	}
-	return false
-}
-
-func sizeOf(messages []HeldMessage) (size int) {
-	for i := range messages {
-		size += heldMessageCost + len(messages[i].Body)
-	}
-	return size
-}
-
-func (h *heldLogs) expireFrom(name partition.Name, oldest time.Duration) {
-	second := oldest.Truncate(time.Second)
-	h.expiring[second] = append(h.expiring[second], name)
-}
-
-// dropMessages drops the n oldest messages of a log. If one came after a gateway's log had ended, that gateway's
-// clients can no longer resume, and their position goes too.
-func (gw *gateway) dropMessages(name partition.Name, n int) {
-	if n <= 0 {
-		return
-	}
-	h := &gw.held
-	messages := h.messages[name]
-	last := seconds(messages[n-1].At)
-	h.bytes -= sizeOf(messages[:n])
-	clear(messages[:n])
-	h.messages[name] = messages[n:] // stays in the map, and so in expiring
-	gw.removeCopies(name, func(c *heldCopy) bool { return c.isOver() && c.endedAt < last })
-}
-
-// evictHeld shortens the largest logs first, so that busy names cannot empty the log of a quiet one.
-func (gw *gateway) evictHeld(target int) {
-	type sized struct {
-		name  partition.Name
-		bytes int
-	}
-	h := &gw.held
-	logs := make([]sized, 0, len(h.messages))
-	for name, messages := range h.messages {
-		logs = append(logs, sized{name, sizeOf(messages)})
-	}
-	slices.SortFunc(logs, func(a, b sized) int { return cmp.Or(b.bytes-a.bytes, cmp.Compare(a.name, b.name)) })
-	for allowed := logs[0].bytes / 2; h.bytes > target; allowed /= 2 {
-		for i := 0; i < len(logs) && logs[i].bytes > allowed && h.bytes > target; i++ {
-			messages, n := h.messages[logs[i].name], 0
-			for size := sizeOf(messages); size > allowed; n++ {
-				size -= sizeOf(messages[n : n+1])
-			}
-			gw.dropMessages(logs[i].name, n)
-		}
-	}
-}
-
-func (gw *gateway) expireHeld(now time.Duration) {
-	h := &gw.held
-	if h.count == 0 {
-		clear(h.expiring)
-		return
-	}
-	limits := h.host.HoldLimits()
-	var due []time.Duration
-	for second := range h.expiring {
-		if second+time.Second <= now-limits.TTL {
-			due = append(due, second)
-		}
-	}
-	slices.Sort(due)
-	for _, second := range due {
-		for _, name := range h.expiring[second] {
-			gw.expireMessages(name, now-limits.TTL)
-		}
-		delete(h.expiring, second)
-	}
-	gw.expirePositions(now, limits)
-}
-
-func (gw *gateway) expireMessages(name partition.Name, before time.Duration) {
-	h := &gw.held
-	n, _ := slices.BinarySearchFunc(h.messages[name], before, func(m HeldMessage, at time.Duration) int { return cmp.Compare(m.At, at) })
-	gw.dropMessages(name, n)
-	if rest := h.messages[name]; len(rest) > 0 {
-		h.expireFrom(name, rest[0].At)
-	} else {
-		delete(h.messages, name)
 	}
 }
 

@@ -105,6 +105,10 @@ func (hd *holder) restartAt(gateway uint32) {
 }
 
 func (hd *holder) tick(now time.Duration) {
+	hd.gateway.expireHeld(now)
+	if len(hd.offered)+len(hd.queue) == 0 {
+		return
+	}
 	members := map[uint32]*peer{}
 	for _, p := range hd.sorted {
 		if !p.state.Left() {
@@ -116,7 +120,6 @@ func (hd *holder) tick(now time.Duration) {
 			hd.restartAt(gateway)
 		}
 	}
-	hd.gateway.expireHeld(now)
 	missing := hd.gateway.held.takeMissing()
 	for _, gateway := range slices.Sorted(maps.Keys(missing)) {
 		if p := members[gateway]; p != nil {

@@ -11,7 +11,7 @@ import (
 // The standby is the name's owner, which gets the messages anyway. If the gateway is the owner, it is the next node.
 //
 // The gateway only offers the name (this file). The standby subscribes to it, and learns the gateway's position with a
-// recall (holder.go). From then on both add the same step for each message (held.go). So no login or delivery waits
+// recall (holder.go). From then on both add the same step for each message (held_messages.go). So no login or delivery waits
 // for the standby, and no message is ever copied. A position is a sum of steps: if the two logs differ, the standby
 // does not know the client's position, and the client gets a gap.
 
