@@ -53,14 +53,16 @@ func TestRepeatedStartWithAnAddedStepGetsItsFirstAnswer(t *testing.T) {
 		return answer.Rollout
 	}
 	attempts, added := 0, 0
-	eventually(t, "five plans have got a step", func() bool {
+	eventually(t, "five plans have got another first step", func() bool {
 		attempts++
 		key := fmt.Sprint("key-", attempts)
 		first, again, other := start(key, "256"), start(key, "256"), start(key, "257")
 		if first == "" || again != first || other != "" {
 			t.Fatalf("got %q, then %q, and for another value %q", first, again, other)
 		}
-		added += len(phaseOf(t, c, first).Steps) - 2
+		if phaseOf(t, c, first).Steps[0] != "1" {
+			added++
+		}
 		if _, err := c.AbortRollout(t.Context(), first, keeperapi.RolloutMoveRequest{}); err != nil {
 			t.Fatal(err)
 		}
