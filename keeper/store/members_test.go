@@ -21,7 +21,7 @@ func TestNext(t *testing.T) {
 			s := seen{id: m.id, voter: m.voter}
 			if m.ok >= 0 {
 				before[m.id] = Health{Known: true, OK: true, Since: start.Add(-m.ok)}
-				s.answer = &reply{ID: m.id, LeaderID: "a", LastIndex: 1000 - m.lag}
+				s.answer = &reply{ID: m.id, LeaderID: "a", Committed: 1000 - m.lag}
 			}
 			l.members = append(l.members, s)
 		}
@@ -58,11 +58,11 @@ func TestNextRemembers(t *testing.T) {
 			t.Errorf("at %d: %+v, promoted %q", s, h, got)
 		}
 	}
-	good := &reply{ID: "b", LeaderID: "a", LastIndex: 10}
+	good := &reply{ID: "b", LeaderID: "a", Committed: 10}
 	f(1, nil, false, 1, "")
 	f(2, good, true, 2, "")
 	f(3, good, true, 2, "")
-	f(4, &reply{ID: "b", LeaderID: "c", LastIndex: 10}, false, 4, "")
+	f(4, &reply{ID: "b", LeaderID: "c", Committed: 10}, false, 4, "")
 	f(5, good, true, 5, "")
 	f(6, good, true, 5, "")
 	f(7, good, true, 5, "b")
