@@ -44,6 +44,15 @@ func (o *Options) FleetClients(ctx context.Context) ([]*pushdapi.Client, error) 
 	return o.everybody()
 }
 
+// NearestClients is Clients for a command that any node can serve. If this machine has no node, it asks those of the
+// named keepers.
+func (o *Options) NearestClients(ctx context.Context) ([]*pushdapi.Client, error) {
+	if nodes, err := o.Clients(ctx); err == nil {
+		return nodes, nil
+	}
+	return o.FleetClients(ctx)
+}
+
 // nodeCache returns the file with the addresses of the nodes that these keepers listed last, or ""
 // if the user has no cache folder. The file lets pushctl status, message and others work while the keepers are down.
 func (e *Env) nodeCache(keepers []string) string {

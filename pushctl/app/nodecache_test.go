@@ -2,6 +2,7 @@ package app
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"net"
 	"net/http"
@@ -64,4 +65,28 @@ func TestFleetClientsOutliveTheKeepers(t *testing.T) {
 	f(up, ExitFine, "gw-1 gw-2 ")
 	f(down, ExitFine, "gw-1 gw-2 ", "the keepers cannot list the nodes")
 	f(refusing, ExitFailed, "token")
+}
+
+func TestNearestClientsAskTheKeepersOnAWorkstation(t *testing.T) {
+	keeper := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		apptest.Answer(w, []keeperapi.NodeInfo{{Node: keeperapi.Node{ID: "gw-1"}}})
+	}))
+	defer keeper.Close()
+	list := func(e *Env) *cli.Command {
+		return &cli.Command{Name: "list", Action: e.On(0, 0, func(o *Options, c *cli.Context) error {
+			ctx, cancel := context.WithCancel(c.Context)
+			cancel() // so that no node of this machine is found
+			nodes, err := o.NearestClients(ctx)
+			for _, n := range nodes {
+				fmt.Fprint(e.Out, n.Name())
+			}
+			return err
+		})}
+	}
+	var out bytes.Buffer
+	e := Blank()
+	e.Out, e.Err, e.Getenv = &out, &out, environment(map[string]string{"HOME": t.TempDir()})
+	if code := Run([]string{"--keeper", keeper.URL, "--timeout", "1m", "list"}, e, list); code != ExitFine || out.String() != "gw-1" {
+		t.Errorf("exit %d with %q", code, out.String())
+	}
 }

@@ -131,7 +131,7 @@ func spelling(name string) string {
 
 // settingRows asks one node, or all selected nodes, for one setting or all. It can return rows and an error.
 func settingRows(ctx context.Context, o *app.Options, node, name string) ([]table.SettingRow, error) {
-	nodes, err := o.Clients(ctx)
+	nodes, err := o.NearestClients(ctx)
 	if err == nil {
 		nodes, err = app.Called(ctx, nodes, node)
 	}

@@ -35,7 +35,7 @@ func (m *manifest) spreadRevocations(ctx context.Context, f *app.Fleet, node *pu
 	if err := m.restoreRevocations(ctx, node); err != nil {
 		return err
 	}
-	nodes, err := f.Clients(ctx)
+	nodes, err := f.NearestClients(ctx)
 	app.Ask(ctx, nodes, func(ctx context.Context, other *pushdapi.Client) (struct{}, error) {
 		return struct{}{}, m.restoreRevocations(ctx, other)
 	})

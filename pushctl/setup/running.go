@@ -27,7 +27,7 @@ func withFleet(e *app.Env, least, most int, action func(*app.Fleet, *cli.Context
 
 // anyNode returns a node that responds, and whether it expects a store.
 func anyNode(ctx context.Context, f *app.Fleet) (node *pushdapi.Client, hasStore bool, err error) {
-	nodes, err := f.Clients(ctx)
+	nodes, err := f.NearestClients(ctx)
 	if err != nil {
 		return nil, false, err
 	}
