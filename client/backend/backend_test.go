@@ -4,6 +4,7 @@ import (
 	"encoding/base64"
 	"net/http"
 	"strconv"
+	"strings"
 	"testing"
 	"time"
 )
@@ -19,6 +20,23 @@ func TestSignTokenRefusesBadInput(t *testing.T) {
 	for secret, c := range map[string]Claims{"short": {User: "ann", TTL: time.Hour}, tokenSecret: {User: "ann"}, hookKey: {TTL: time.Hour}} {
 		if _, err := SignToken([]byte(secret), c); err == nil {
 			t.Errorf("signed %+v with %q", c, secret)
+		}
+	}
+}
+
+func TestSecretsAsWindowsSavesThem(t *testing.T) {
+	utf16 := func(text string) string { return "\xff\xfe" + strings.Join(strings.Split(text, ""), "\x00") + "\x00" }
+	for _, save := range []func(string) string{func(text string) string { return "\uFEFF" + text + "\r\n" }, utf16} {
+		token, err := SignToken([]byte(save(hookKey)), Claims{User: "ann", TTL: time.Hour})
+		if err != nil {
+			t.Fatal(err)
+		}
+		text := token[:strings.LastIndex(token, ".")]
+		if want := text + "." + base64.RawURLEncoding.EncodeToString(mac([]byte(hookKey), []byte(text))); token != want {
+			t.Errorf("%q does not sign like its text", save(hookKey))
+		}
+		if _, err := VerifyWebhook(save(hookSecret), signed(0, "{}"), []byte("{}")); err != nil {
+			t.Error(err)
 		}
 	}
 }

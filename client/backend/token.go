@@ -18,6 +18,8 @@ import (
 	"encoding/json"
 	"errors"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/text/textfile"
 )
 
 // Claims say which user a token identifies and which rights it gives.
@@ -93,7 +95,7 @@ func issuedNow() float64 { return float64(time.Now().UnixMilli()) / 1000 }
 func expiry(ttl time.Duration) int64 { return time.Now().Add(ttl + time.Second - 1).Unix() }
 
 func sign(secret []byte, claims any) (string, error) {
-	if secret = bytes.TrimRight(secret, "\r\n"); len(secret) < 32 {
+	if secret = bytes.TrimRight(textfile.DecodeSecret(secret), "\r\n"); len(secret) < 32 {
 		return "", errors.New("the token secret needs at least 32 bytes: create it with openssl rand -hex 32")
 	}
 	payload, err := json.Marshal(claims)

@@ -60,7 +60,8 @@ export async function signSubscriptionToken(secret: string, { group, ttl = 60, p
 
 async function sign(secret: string, { user, ttl, info, audience, issuer }: Claims, claims: object): Promise<string> {
   if (typeof secret !== "string") throw failure("bad_secret", "the token secret must be a string: read its file as utf8");
-  const key = utf8(secret.replace(/[\r\n]+$/, ""));
+  if (secret.includes("\uFFFD")) throw failure("bad_secret", "the token secret is not UTF-8 text: save its file as UTF-8");
+  const key = utf8(secret.replace(/^\uFEFF|[\r\n]+$/g, ""));
   if (key.length < 32) throw failure("bad_secret", "the token secret needs at least 32 bytes: create it with openssl rand -hex 32");
   if (!user || typeof user !== "string" || !Number.isFinite(ttl) || ttl <= 0) throw failure("bad_claims", "a token needs a user name and a positive ttl in seconds");
   const payload = { ...claims, iat: Date.now() / 1000, exp: Math.ceil(Date.now() / 1000 + ttl), member_info: info, aud: audience, iss: issuer };

@@ -40,6 +40,12 @@ test("a node accepts the tokens, and its webhooks verify", needsNode, async t =>
   await until("the event", () => events.some(e => e.type === "up" && e.user === "änn" && e.data === "é"));
 });
 
+test("a secret with a byte order mark signs like its text, and UTF-16 is refused", async () => {
+  const [head, body, signature] = (await signToken(`\uFEFF${tokenSecret}\r\n`, { user: "ann", ttl: 60 })).split(".");
+  assert.equal(signature, createHmac("sha256", tokenSecret.trim()).update(`${head}.${body}`).digest("base64url"));
+  await assert.rejects(signToken(Buffer.from(`\uFEFF${tokenSecret}`, "utf16le").toString(), { user: "ann", ttl: 60 }), { code: "bad_secret" });
+});
+
 test("bad secrets, claims and webhooks are refused", async () => {
   await assert.rejects(signToken("short", { user: "ann", ttl: 1 }), { code: "bad_secret" });
   await assert.rejects(signToken(tokenSecret, { user: "ann", ttl: NaN }), { code: "bad_claims" });
