@@ -145,7 +145,7 @@ func TestGroupsOfATokenThatAreTooMany(t *testing.T) {
 }
 
 func TestTooManySessionsOfAUser(t *testing.T) {
-	r := sessiontest.New(t, "user.sessions_max", "2", "close.wait", "100ms")
+	r := sessiontest.New(t, "user.sessions_max", "2", "close.wait", "300ms") // a single tick can pass before the refusal is written
 	r.WS("user=u")
 	r.Stream("user=u", "*/*")
 	r.RawWS("user=u").ExpectClose(push.CloseSessions)
