@@ -110,7 +110,7 @@ var advice = map[string]string{
 	"deliver disconnect":        "the queues are full: check the queue.* knobs, and whether the clients read",
 	"unacked timeout":           "they get the messages again at each connect: check whether the handlers of the latest release of the clients throw or hang",
 	"delay queue":               "they wait on the client's node: check whether the clients read, write.coalesce_delay and the CPU",
-	"delay transit":             "they are late when they reach the client's node: check the links, the store, and how long the requests of back ends take to arrive",
+	"delay transit":             "they are late when they reach the client's node: unless the back end is late, check the links, the store, and how long its requests take to arrive",
 	"delay repeated":            "clients keep returning with the same position, so the messages written to them do not arrive: check whether a proxy buffers responses, with pushctl check URL",
 	"late ping":                 "they answer pings late: check the latest release of the clients, and the proxy and network in front of the nodes",
 	"late socket":               "they acknowledge data late: the network from the nodes to the proxy or clients is too slow, or the clients read too slowly",

@@ -69,4 +69,12 @@ func TestLateBackEndDiffersFromAWrongClock(t *testing.T) {
 	f("behind", 0, 60*s, 60200*ms, 60100*ms)
 	f("behind", 0, 50*365*24*time.Hour, 51*365*24*time.Hour)
 	f("ahead", 0, -30*s)
+	f("behind", 0, 100*ms, 20*s, 20*s) // a queue cannot age its events without a pause
+
+	var m Meter
+	m.Published("shop", "", 100*ms, 1)
+	m.now += 20 * s
+	if late := m.Published("shop", "", 20*s, 1); late != 20*s {
+		t.Errorf("after a stall of 20 s, an event is %v late", late)
+	}
 }
