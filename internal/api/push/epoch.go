@@ -15,10 +15,3 @@ const (
 // NewEpoch returns a name for one start of a node: 50 random bits, so that nodes differ
 // whatever their clocks say.
 func NewEpoch() string { return strings.ToLower(rand.Text()[:EpochLen]) }
-
-// SameEpoch reports whether the epoch of a position names a node's epoch. Older nodes pass it on
-// with the user's tag attached.
-func SameEpoch(ofPosition, epoch string) bool {
-	tag, ok := strings.CutPrefix(ofPosition, epoch)
-	return ok && (tag == "" || epoch != "" && len(tag) == OwnerLen)
-}

@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
@@ -240,7 +239,7 @@ func (ow *owner) holders(name partition.Name, epoch string, except *peer) (all [
 			all = append(all, p)
 		}
 	}
-	if i := slices.IndexFunc(all, func(p *peer) bool { return push.SameEpoch(epoch, p.Epoch) }); i >= 0 {
+	if i := slices.IndexFunc(all, func(p *peer) bool { return p.Epoch == epoch }); i >= 0 {
 		return all[i : i+1]
 	}
 	return all

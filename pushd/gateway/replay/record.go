@@ -64,16 +64,10 @@ func saveAliases(all []alias) (saved []aliasRecord) {
 
 func (r aliasRecord) alias() alias {
 	n := r.numbers
-	return alias{r.epoch, n.first, n.last, n.shift, n.since, n.sentAt, restoredLoss(r.lostAt, n.sentAt), r.skews}
+	return alias{r.epoch, n.first, n.last, n.shift, n.since, n.sentAt, restoredLoss(r.lostAt), r.skews}
 }
 
-// savedLoss encodes the time of the last gap for all clients. The result is never 0, which stands for a missing field.
+// savedLoss encodes the time of the last gap for all clients, as the records of every node have it.
 func savedLoss(at uint32) uint64 { return uint64(at) + 1 }
 
-// restoredLoss undoes savedLoss. Releases up to 0.6.0 lack the field, so their last fan-out may have been such a gap.
-func restoredLoss(saved uint64, sentAt uint32) uint32 {
-	if saved == 0 {
-		return sentAt
-	}
-	return uint32(saved - 1)
-}
+func restoredLoss(saved uint64) uint32 { return uint32(saved - 1) }

@@ -3,8 +3,6 @@ package replay
 import (
 	"slices"
 	"time"
-
-	"github.com/pushfleet/pushfleet/internal/api/push"
 )
 
 // A node gets all messages of a user for as long as it has their buffer. If a client moves, the old node's buffer
@@ -138,7 +136,7 @@ func (b Buffer) addAlias(a alias) {
 // locate returns the mapping for the position of a request, and the request with that position in place of its number.
 func (b Buffer) locate(q *Request) (_ alias, located Request, ok bool) {
 	located = *q
-	if push.SameEpoch(q.Epoch, b.shard.pool.config.Epoch) {
+	if q.Epoch == b.shard.pool.config.Epoch {
 		ok = q.Whole
 		if !ok {
 			located.After, ok = b.positionOf(q.After)
@@ -146,7 +144,7 @@ func (b Buffer) locate(q *Request) (_ alias, located Request, ok bool) {
 		return alias{first: b.First(), last: b.pos}, located, ok && !isAfter(located.After, b.pos)
 	}
 	for _, a := range b.shard.aliases[b.index] {
-		if push.SameEpoch(q.Epoch, a.epoch) {
+		if q.Epoch == a.epoch {
 			located.After, ok = findNumber(q.After, a.last, a.skews)
 			return a, located, ok && !isAfter(located.After, a.last)
 		}

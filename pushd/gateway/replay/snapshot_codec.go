@@ -127,7 +127,7 @@ func (d *Decoder) takeBuffer(data []byte) (*Snapshot, error) {
 	}
 	s := &Snapshot{User: r.user, pool: d.pool, pos: r.pos, earlier: r.earlier, incomplete: r.incomplete, skews: r.skews, held: r.held}
 	s.absence = absence{remote: true, closed: !r.connected, since: r.idleAt + uint32(offset), sentAt: offset.convert(sentAt)}
-	s.absence.lostAt = offset.convert(restoredLoss(r.lostAt, sentAt))
+	s.absence.lostAt = offset.convert(restoredLoss(r.lostAt))
 	for _, saved := range r.aliases {
 		a := saved.alias()
 		a.since += uint32(offset)

@@ -197,7 +197,7 @@ func (a *Activity) TakeOver(from *handover.Router) {
 	}
 	if from.SentAt != nil {
 		a.loss.broadcastAt.Store(a.buckets[0].sentAt.Load())
-		a.loss.last.note(restoredLoss(from.LostAt, a.buckets[0].sentAt.Load()), from.LostNumber)
+		a.loss.last.note(restoredLoss(from.LostAt), from.LostNumber)
 	}
 	for i, at := range from.EmptiedAt {
 		a.buckets[i%buckets].emptiedAt.Store(uint32(at))
