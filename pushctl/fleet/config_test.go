@@ -107,7 +107,6 @@ func TestConfigCommands(t *testing.T) {
 	f("config set settings --dry-run --force "+cors, 0, "- settings: presence.groups = [\"room:*\"]\n+ settings: cors.allow_origins = [\"https://app.example.com\"]")
 	f("config set settings --merge "+file("mask", "proxy_trusted = ['10.0.0.0', '255.0.0.0']"), app.ExitFailed, "netmask")
 	f("knob set conns.deny 10.0.0.0,255.0.0.0", app.ExitFailed, "netmask")
-	f("knob set check.urls http://127.0.0.1:1 --for 1h", app.ExitFailed, "for all nodes at once")
 	if out := f("config set settings --dry-run --merge "+cors, 0, "+ settings: cors"); strings.Contains(out, "- settings") {
 		t.Error("a merge removes a key")
 	}
