@@ -18,8 +18,6 @@ import (
 	"encoding/json"
 	"errors"
 	"time"
-
-	"github.com/pushfleet/pushfleet/internal/text/textfile"
 )
 
 // Claims say which user a token identifies and which rights it gives.
@@ -94,8 +92,17 @@ func issuedNow() float64 { return float64(time.Now().UnixMilli()) / 1000 }
 
 func expiry(ttl time.Duration) int64 { return time.Now().Add(ttl + time.Second - 1).Unix() }
 
+// secretText undoes what Windows adds to an ASCII secret, as the node does: a byte order mark, and the zeros of UTF-16.
+// The node's decoder would add a module to every program that uses this package.
+func secretText(secret []byte) []byte {
+	if wide, ok := bytes.CutPrefix(secret, []byte("\xff\xfe")); ok && 2*bytes.Count(wide, []byte{0}) == len(wide) {
+		return bytes.ReplaceAll(wide, []byte{0}, nil)
+	}
+	return bytes.TrimPrefix(secret, []byte("\uFEFF"))
+}
+
 func sign(secret []byte, claims any) (string, error) {
-	if secret = bytes.TrimRight(textfile.DecodeSecret(secret), "\r\n"); len(secret) < 32 {
+	if secret = bytes.TrimRight(secretText(secret), "\r\n"); len(secret) < 32 {
 		return "", errors.New("the token secret needs at least 32 bytes: create it with openssl rand -hex 32")
 	}
 	payload, err := json.Marshal(claims)

@@ -10,8 +10,6 @@ import (
 	"strconv"
 	"strings"
 	"time"
-
-	"github.com/pushfleet/pushfleet/internal/text/textfile"
 )
 
 // tolerance limits how long a recorded request can be replayed, and how far clocks may differ.
@@ -50,7 +48,7 @@ type Event struct {
 func VerifyWebhook(secrets string, header http.Header, body []byte) (Webhook, error) {
 	id, timestamp := header.Get("webhook-id"), header.Get("webhook-timestamp")
 	signed := false
-	for secret := range strings.FieldsSeq(string(textfile.DecodeSecret([]byte(secrets)))) {
+	for secret := range strings.FieldsSeq(string(secretText([]byte(secrets)))) {
 		text, ok := strings.CutPrefix(secret, "whsec_")
 		key, err := base64.StdEncoding.DecodeString(text)
 		if !ok || err != nil || len(key) < 24 {
