@@ -59,6 +59,9 @@ type Admission struct {
 	Groups []string
 	Since  uint64
 	Kind   AdmissionKind
+	// Settled, if set, is called once after a successful Admit: when the admission would survive the crash of this
+	// node, or as soon as the store has failed or taken too long. It must not wait.
+	Settled func()
 }
 
 // AdmissionKind says what a node knows about the time before an admission.

@@ -1,8 +1,8 @@
 // Package admissions stores since when each user has been in each of their groups. A client's position cannot tell
 // that: it is one number for all groups, and the client can make it up.
 //
-// A user has one Record, which lies beside the acknowledgements and expires like them. Nodes write it shortly after a
-// join, so that no login waits for the store.
+// A user has one Record, which lies beside the acknowledgements and expires like them. A client learns that it has joined
+// a group only when the store has that, so that the crash of its node cannot cost it the group's stored messages.
 package admissions
 
 import (
@@ -20,11 +20,11 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
-// SettleTime is how long another node may normally take to write an admission.
+// SettleTime is how long a node may normally take to write an admission. A client waits no longer for it.
 const SettleTime = time.Second
 
 const (
-	collectTime = 200 * time.Millisecond // joins within this time share their requests to the store
+	collectTime = 5 * time.Millisecond // joins within this time share their requests to the store
 	retryDelay  = time.Second
 	writeBatch  = 256
 	pendingMax  = 1 << 18 // changes that wait for the store; about 30 MB
@@ -42,6 +42,8 @@ type Table struct {
 	mu      sync.Mutex
 	pending map[string][]change // by user, oldest first, until the store has them
 	count   int                 // of the changes in pending
+	waiting map[string][]func() // store.Admission.Settled, by user
+	failing bool                // the last write has failed, so nobody waits for the next one
 	// recent has hashes of the latest joins. It spares the store a request for each poll of a client.
 	recent []uint64
 	closed bool
@@ -49,7 +51,8 @@ type Table struct {
 
 // New returns a Table. paused reports whether maintenance forbids writes.
 func New(client *streams.Client, paused func() bool) *Table {
-	return &Table{client: client, paused: paused, wake: make(chan struct{}, 1), seed: maphash.MakeSeed(), pending: map[string][]change{}}
+	return &Table{client: client, paused: paused, wake: make(chan struct{}, 1), seed: maphash.MakeSeed(),
+		pending: map[string][]change{}, waiting: map[string][]func(){}}
 }
 
 // Admit implements store.Reader.
@@ -70,7 +73,32 @@ func (t *Table) Admit(a store.Admission) bool {
 			t.add(a.User, change{group: group, at: a.Since, kind: a.Kind})
 		}
 	}
+	if a.Settled != nil {
+		t.await(a.User, a.Settled)
+	}
 	return true
+}
+
+// await calls settled when a user's pending changes have been written, or after SettleTime. The caller holds t.mu.
+func (t *Table) await(user string, settled func()) {
+	if len(t.pending[user]) == 0 || t.failing {
+		settled()
+		return
+	}
+	timer := time.AfterFunc(SettleTime, settled)
+	t.waiting[user] = append(t.waiting[user], func() {
+		if timer.Stop() {
+			settled()
+		}
+	})
+}
+
+// release ends the waits for a user's changes. The caller holds t.mu.
+func (t *Table) release(user string) {
+	for _, settled := range t.waiting[user] {
+		settled()
+	}
+	delete(t.waiting, user)
 }
 
 // Repair admits a user who is in a group without a record of that, and updates the caller's copy of their record.
@@ -115,6 +143,7 @@ func (t *Table) Forget(user string) {
 	defer t.mu.Unlock()
 	t.count -= len(t.pending[user])
 	delete(t.pending, user)
+	t.release(user)
 	clear(t.recent)
 }
 
@@ -182,6 +211,7 @@ func (t *Table) write(ctx context.Context) error {
 		err := t.store(soon, changes, t.fromReplica)
 		cancel()
 		if err != nil {
+			t.failed()
 			return err
 		}
 		t.written(changes)
@@ -189,15 +219,26 @@ func (t *Table) write(ctx context.Context) error {
 	return nil
 }
 
+func (t *Table) failed() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.failing = true
+	for user := range t.waiting {
+		t.release(user)
+	}
+}
+
 func (t *Table) written(changes map[string][]change) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	t.failing = false
 	for user, done := range changes {
 		n := min(len(done), len(t.pending[user])) // fewer after Forget
 		t.count -= n
 		t.pending[user] = t.pending[user][n:]
 		if len(t.pending[user]) == 0 {
 			delete(t.pending, user)
+			t.release(user)
 		}
 	}
 }

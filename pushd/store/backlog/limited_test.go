@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/admissions"
 	"github.com/pushfleet/pushfleet/pushd/store/inboxtest"
 )
 
@@ -58,5 +59,22 @@ func TestHistoryOmitsExpiredMessages(t *testing.T) {
 	}
 	if texts := inboxtest.Texts(got); len(texts) != 1 || texts[0] != "valid" || got.Waiting != 1 || got.Expired != 71 || got.More || got.Missed {
 		t.Errorf("the history has %q: %+v", texts, got)
+	}
+}
+
+func TestAdmissionSettlesOnlyWhenTheStoreHasIt(t *testing.T) {
+	t.Parallel()
+	server := inboxtest.NewServer(t)
+	x, survivor := inboxtest.Open(t, server), inboxtest.Open(t, server)
+	since, settled, began := x.StoreToGroup("room", "earlier"), make(chan struct{}), time.Now()
+	x.Admit(store.Admission{User: "ann", Groups: []string{"room"}, Since: since, Settled: func() { close(settled) }})
+	<-settled
+	gaveUp := time.Since(began) >= admissions.SettleTime
+	records, err := survivor.Admissions.Load(t.Context(), []string{"ann"})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, _ := records["ann"].Start("room"); got != since && !gaveUp {
+		t.Errorf("another node admits ann from %d, want %d", got, since)
 	}
 }

@@ -129,7 +129,12 @@ func (m *Memory) Ack(user string, seq uint64) {
 }
 
 // Admit implements store.Reader. Memory ignores store.Ask.Limited, and so needs no admissions.
-func (m *Memory) Admit(store.Admission) bool { return true }
+func (m *Memory) Admit(a store.Admission) bool {
+	if a.Settled != nil {
+		a.Settled()
+	}
+	return true
+}
 
 // Last implements store.Reader.
 func (m *Memory) Last() uint64 {

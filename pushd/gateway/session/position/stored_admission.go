@@ -119,10 +119,26 @@ func (a *admissions) record(slot uint32, b *mailbox, admission store.Admission) 
 	shards := &a.tracker.stored.shards
 	for _, user := range a.tracker.conns.Users(slot) {
 		admission.User = user
-		if shards.shardOf(user) == b.shard && (admission.Since == 0 || !shards.reader(b.shard).Admit(admission)) {
+		if shards.shardOf(user) == b.shard && (admission.Since == 0 || !a.admit(slot, shards.reader(b.shard), admission)) {
 			a.postpone(b, admission.Since)
 		}
 	}
+}
+
+// admit passes an admission to the store. A client that joins gets its hello or ok only when the store has the
+// admission, because from then on it relies on the group's stored messages.
+func (a *admissions) admit(slot uint32, reader store.Reader, admission store.Admission) bool {
+	if admission.Kind != store.Joining {
+		return reader.Admit(admission)
+	}
+	t := a.tracker
+	h := t.conns.Handle(slot)
+	admission.Settled = func() { t.loop.Call(func() { t.out.Unpause(h) }) }
+	if !reader.Admit(admission) {
+		return false
+	}
+	t.out.Pause(h)
+	return true
 }
 
 // postpone leaves the admissions of a mailbox to the next round or read. since is where they start, or 0 for the
