@@ -115,6 +115,13 @@ func TestRemovalEndsTheFollowAndAFollowLiftsIt(t *testing.T) {
 	}
 	ann := visit(t, n, claims{"sub": "ann"})
 	ann.ask(`"removed"`, `"type":"bind","group":"room","token":%q`, old)
+	if _, err := api.LiftRemoval(ctx, "room", "ann"); err != nil {
+		t.Fatal(err)
+	}
+	ann.ask(`"ok"`, `"type":"bind","group":"room","token":%q`, old)
+	if _, err := api.RemoveMember(ctx, "room", "ann"); err != nil {
+		t.Fatal(err)
+	}
 	invitation, _ := backend.SignSubscriptionToken([]byte(roomSecret), backend.SubscriptionClaims{User: "ann", Group: "room"})
 	ann.ask(`"ok"`, `"type":"bind","group":"room","token":%q`, invitation)
 

@@ -32,12 +32,6 @@ type Value[C any] struct {
 	toggle  bool                // as a flag it needs no argument
 }
 
-// Shown is v, printed by get: for one whose default depends on others.
-func (v Value[C]) Shown(get func(*C) string) Value[C] {
-	v.get = get
-	return v
-}
-
 // Text returns the value as it is printed.
 func (v Value[C]) Text(c *C) string { return v.get(c) }
 
