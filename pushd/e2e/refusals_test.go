@@ -47,7 +47,8 @@ func startRefuser(t *testing.T, code, site string) *refuser {
 		s.Networks.Proxies = nil // all clients have one address
 		s.Apps = apps.New(appKnobs, []string{"shop"})
 		s.Quota = &admission.Quota{Spent: func() time.Duration { return time.Since(began) }}
-	}, "heartbeat.ws.timeout", "10m", "heartbeat.probe_timeout", "10m") // the first client answers no ping
+	}, "heartbeat.ws.timeout", "10m", "heartbeat.probe_timeout", "10m", // the first client answers no ping
+		"close.wait", "1m") // on a busy machine, a browser with 76 clients takes long to answer a Close frame
 	limit := func(knobs *knob.Registry, name string) {
 		set := func(value string) {
 			if _, err := knobs.Set(name, value, "test", ""); err != nil {
