@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
@@ -66,6 +67,9 @@ func RunDemo(ctx context.Context, out *Out, t *Target, d Demo) error {
 		out.linef("demo: %v; the slow clients start without a backlog", err)
 	}
 	out.linef("demo: %d connections, %s, until interrupted", n, rateText(d.Rate))
+	var bursts sync.WaitGroup
+	defer bursts.Wait()
+	bursts.Go(func() { demoBursts(ctx, t, 3, visitors) })
 	for ctx.Err() == nil {
 		if err := demoPublish(ctx, t, n, d.Rate); err != nil && ctx.Err() == nil {
 			out.linef("demo: %v; retrying", err)
@@ -93,6 +97,24 @@ func demoBacklog(ctx context.Context, t *Target, readers []*swarm.Swarm) error {
 	for i := range messages * len(readers) {
 		lines = payload.appendLine(lines, 1+i%len(readers), now)
 	}
+	return publishLines(ctx, t, lines)
+}
+
+// demoBursts sends a few messages at once to each of some users, every few seconds. Without them, a queue that is
+// too short would lose messages only on a busy machine.
+func demoBursts(ctx context.Context, t *Target, first, users int) {
+	const messages, interval = 3, 3 * time.Second
+	payload, clock := newPayload(demoBytes, 0), swarm.NewClock()
+	for users > 0 && pause(ctx, interval) == nil {
+		var lines []byte
+		for i := range messages * users {
+			lines = payload.appendLine(lines, first+i/messages, clock.Now())
+		}
+		_ = publishLines(ctx, t, lines) // demoPublish reports a node that fails
+	}
+}
+
+func publishLines(ctx context.Context, t *Target, lines []byte) error {
 	stream := t.Node.Publish(ctx, false, nil)
 	sendErr := stream.SendLine(lines[:len(lines)-1])
 	_, err := stream.Close()
