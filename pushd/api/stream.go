@@ -180,6 +180,7 @@ func linger(c net.Conn) {
 // run reads lines until the end of the body. If it stops earlier, it returns the reason.
 func (s *stream) run() (failure string) {
 	s.line = 1
+	defer s.collect()
 	for size := readFirst; ; size = min(2*size, readSize) {
 		n, err := s.in.Read(s.buf[s.end:min(s.end+size, len(s.buf))])
 		if s.end += n; n > 0 {
@@ -240,12 +241,15 @@ func (s *stream) take() {
 	s.work(s.split)
 }
 
-// work runs f, which fills a batch, and posts the batch. With ?results=each, every line is a batch of its own, and work
-// waits for their outcomes.
+// work runs f, which fills a batch, and posts the batch. With ?results=each, work also waits for the outcomes if the
+// publisher may be waiting for them before it sends more lines.
 func (s *stream) work(f func()) {
 	if s.results.each {
 		f()
-		s.collect()
+		s.out.End()
+		if _, whole := s.in.(*batch); !whole {
+			s.collect()
+		}
 		return
 	}
 	if !s.out.Begin() {

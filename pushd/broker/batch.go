@@ -19,15 +19,16 @@ import (
 // and woken only once. An intake fills it with the messages of a publisher, and a relayBatch with those of an owner.
 // It belongs to one goroutine.
 type batch struct {
-	p       *Broker
-	at      int64            // time of publish, ns
-	upload  time.Duration    // see Options.Upload
-	receipt *receipt.Receipt // nil if no publisher waits
-	source  source
-	items   [][]reactor.Item // by loop
-	mark    uint64           // see nextMark
-	tally   Counts
-	history history.Writer
+	p          *Broker
+	at         int64            // time of publish, ns
+	upload     time.Duration    // see Options.Upload
+	receipt    *receipt.Receipt // nil if no publisher waits
+	unexpected uint32           // items that the receipt does not expect yet
+	source     source
+	items      [][]reactor.Item // by loop
+	mark       uint64           // see nextMark
+	tally      Counts
+	history    history.Writer
 
 	// Reused memory.
 	handles  []push.Handle
@@ -51,8 +52,22 @@ func (p *Broker) newBatch() batch {
 // begin starts a batch whose messages count as published at a time.
 func (b *batch) begin(now int64, r *receipt.Receipt) {
 	b.at, b.upload = now, 0
-	b.receipt = r
+	b.receipt, b.unexpected = r, 0
 	b.tally = Counts{}
+}
+
+// switchReceipt makes the outcomes of the following messages go to another receipt.
+func (b *batch) switchReceipt(next *receipt.Receipt) {
+	b.expect()
+	b.receipt = next
+}
+
+// expect tells the receipt of the items that were added for it. It must precede posting them.
+func (b *batch) expect() {
+	if b.unexpected > 0 {
+		b.receipt.Expect(b.unexpected)
+		b.unexpected = 0
+	}
 }
 
 // stamp returns the time from which other nodes count the age of a message.
@@ -132,6 +147,7 @@ func (b *batch) retain(msg slab.Ref, n int) {
 
 func (b *batch) put(loop int, it reactor.Item) {
 	it.Receipt = b.receipt.ID()
+	b.unexpected++
 	b.items[loop] = append(b.items[loop], it)
 }
 
@@ -212,6 +228,7 @@ func (b *batch) post() {
 
 func (b *batch) beginPost() offer {
 	b.history.Flush() // before any later step is recorded
+	b.expect()
 	return offer{p: b.p, wait: b.p.Knobs.InboxWait.Get()}
 }
 
@@ -221,7 +238,6 @@ func (b *batch) postItems(o *offer, corked bool) {
 		if len(items) == 0 {
 			continue
 		}
-		b.receipt.Expect(uint32(len(items)))
 		rest := items
 		if corked {
 			rest = rest[b.p.Loops.Queue(loop, rest):]
@@ -288,8 +304,8 @@ func (b *batch) refuse(loop int, items []reactor.Item) {
 		if items[i].Kind != reactor.KindSend {
 			b.p.Router.Activity.Dequeued(loop, items[i].Pos)
 		}
+		b.p.Receipts.Settle(items[i].Receipt, push.DropInboxFull, 1)
 	}
-	b.receipt.Settle(push.DropInboxFull, uint32(len(items)))
 	b.tally.Dropped[push.DropInboxFull] += uint64(len(items))
 }
 

@@ -79,8 +79,9 @@ const (
 // forwarded is the messages of an intake that go to their owners.
 type forwarded struct {
 	messages []routing.Message
-	patient  bool   // see routing.Batch
-	body     []byte // is reused for encoding
+	patient  bool           // see routing.Batch
+	shared   *partition.Set // see routing.Publisher
+	body     []byte         // is reused for encoding
 }
 
 // forward collects a message to a user, or to its group if user is nil.
@@ -116,12 +117,13 @@ func (in *intake) forward(s *message.Message, user *message.Text) {
 	if s.Retain {
 		e.Int(fieldRetained, time.Now().UnixMicro())
 	}
-	m := routing.Message{To: in.fleet.NameOf(user == nil, to.Val), Everywhere: s.Retain, Body: bytes.Clone(e)}
+	m := routing.Message{To: in.fleet.NameOf(user == nil, to.Val), Everywhere: s.Retain, Receipt: in.receipt.ID(), Body: bytes.Clone(e)}
 	if s.ID.Given() && in.p.Knobs.DedupWindow.Get() > 0 {
 		key := keyed.Key{0: uint64(m.To)}
 		m.ID = max(1, key.Sum(s.ID.Val))
 	}
 	in.forwarded.body = e
+	in.unexpected++
 	in.forwarded.messages = append(in.forwarded.messages, m)
 }
 
@@ -138,16 +140,21 @@ func (in *intake) offerToFleet(m []routing.Message) []routing.Message {
 	if len(m) == 0 {
 		return nil
 	}
-	return m[in.fleet.Publish(routing.Publisher{Receipt: in.receipt.ID(), Patient: in.forwarded.patient}, m):]
+	all := in.forwarded.messages
+	from := routing.Publisher{Receipt: all[0].Receipt, Patient: in.forwarded.patient, Shared: in.forwarded.shared}
+	from.Itemized = all[0].Receipt != all[len(all)-1].Receipt
+	return m[in.fleet.Publish(from, m):]
 }
 
 // endForwarding drops the messages for which the fleet had no room, and empties the batch.
 func (in *intake) endForwarding(m []routing.Message) {
 	if n := uint32(len(m)); n > 0 {
 		in.recordLinkFull(m)
-		in.receipt.Settle(push.DropLinkFull, n)
+		for i := range m {
+			in.p.Receipts.Settle(m[i].Receipt, push.DropLinkFull, 1)
+		}
 		in.tally.Dropped[push.DropLinkFull] += uint64(n)
 	}
 	clear(in.forwarded.messages)
-	in.forwarded.messages = in.forwarded.messages[:0]
+	in.forwarded.messages, in.forwarded.shared = in.forwarded.messages[:0], nil
 }

@@ -31,7 +31,7 @@ func TestRelay(t *testing.T) {
 		relay := to.NewRelay()
 		relay.Begin()
 		defer relay.End()
-		relay.Deliver([][]byte{other.Got[0].Body}, routing.Source{}, func(r []message.Outcome, c *routing.Counts) { found, got = r, c })
+		relay.Deliver([][]byte{other.Got[0].Body}, routing.Source{}, func(r []message.Outcome, c *routing.Counts, _ []routing.Counts) { found, got = r, c })
 		if got == nil || *got != want || len(found) != 1 || found[0] != o {
 			t.Errorf("%s: found %v, %+v; want %v, %+v", body, found, got, o, want)
 		}
@@ -78,7 +78,7 @@ func FuzzRelay(f *testing.F) {
 		relay.Begin()
 		defer relay.End()
 		var results []message.Outcome
-		if relay.Deliver([][]byte{body, body}, routing.Source{}, func(r []message.Outcome, _ *routing.Counts) { results = r }); len(results) != 2 {
+		if relay.Deliver([][]byte{body, body}, routing.Source{}, func(r []message.Outcome, _ *routing.Counts, _ []routing.Counts) { results = r }); len(results) != 2 {
 			t.Errorf("%d outcomes for two messages", len(results))
 		}
 	})

@@ -136,6 +136,7 @@ func (in *intake) absent(o message.Outcome) {
 		fallthrough
 	case message.Absent:
 		in.tally.Absent++
+		in.receipt.Count(receipt.CounterOf(o), 1)
 	}
 }
 
@@ -158,14 +159,15 @@ func (in *intake) measure(user, group *message.Text) {
 // post is batch.post, which also passes the forwarded messages to the other nodes.
 func (in *intake) post(corked bool) {
 	o := in.beginPost()
-	in.receipt.Expect(uint32(len(in.forwarded.messages)))
 	rest := in.offerToFleet(in.forwarded.messages)
 	in.postItems(&o, corked)
 	for len(rest) > 0 && o.again() {
+		left := len(rest)
 		rest = in.offerToFleet(rest)
+		if len(rest) < left && in.forwarded.shared != nil { // each launched message may wait as long as a call
+			o = offer{p: o.p, wait: o.wait}
+		}
 	}
 	in.endForwarding(rest)
-	in.receipt.Count(receipt.Absent, uint32(in.tally.Absent-in.tally.Kept))
-	in.receipt.Count(receipt.Kept, uint32(in.tally.Kept))
 	in.endPost()
 }

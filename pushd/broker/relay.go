@@ -1,8 +1,6 @@
 package broker
 
 import (
-	"slices"
-
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
@@ -32,31 +30,62 @@ func (r *Relay) endBatch(b *relayBatch) {
 
 // Deliver gives messages to this node's connections. Only a task may call it. done is called
 // when all outcomes are known, possibly by a loop, so it must not wait.
-func (r *Relay) Deliver(bodies [][]byte, from routing.Source, done func([]message.Outcome, *routing.Counts)) {
-	rcpt := r.p.Receipts.OpenReserved()
-	b := r.beginBatch(rcpt)
+func (r *Relay) Deliver(bodies [][]byte, from routing.Source, done func([]message.Outcome, *routing.Counts, []routing.Counts)) {
+	b := r.beginBatch(nil)
 	defer r.endBatch(b)
 	b.source.hop = HopFromFleet
 	if from.Own {
 		b.source.hop = HopHere
 	}
-	results := make([]message.Outcome, len(bodies))
+	d := &delivery{results: make([]message.Outcome, len(bodies)), done: done, itemized: from.Itemized}
 	for i, body := range bodies {
-		results[i] = b.add(body, from)
+		if i == 0 || from.Itemized {
+			b.switchReceipt(r.p.Receipts.OpenReserved())
+			d.receipts = append(d.receipts, b.receipt)
+		}
+		d.results[i] = b.add(body, from)
+		if b.receipt == nil { // too many are open
+			d.results[i] = message.Unknown
+		}
 	}
 	b.post()
-	if rcpt == nil { // too many are open
-		done(slices.Repeat([]message.Outcome{message.Unknown}, len(bodies)), &routing.Counts{})
-		return
+	d.await()
+}
+
+// delivery is a call of Relay.Deliver whose outcomes the loops have yet to report.
+type delivery struct {
+	results  []message.Outcome
+	receipts []*receipt.Receipt // one, or one for each message if itemized is set
+	itemized bool
+	settled  int // of receipts
+	done     func([]message.Outcome, *routing.Counts, []routing.Counts)
+}
+
+// await calls done once no receipt has a pending item.
+func (d *delivery) await() {
+	for ; d.settled < len(d.receipts); d.settled++ {
+		if r := d.receipts[d.settled]; r.Pending() > 0 {
+			r.Then(d.await)
+			return
+		}
 	}
-	rcpt.Then(func() {
-		c := rcpt.Counts()
-		rcpt.Close()
+	var sum routing.Counts
+	var each []routing.Counts
+	if d.itemized {
+		each = make([]routing.Counts, 0, len(d.receipts))
+	}
+	for _, r := range d.receipts {
+		c := r.Counts()
+		r.Close()
 		var counts routing.Counts
 		copy(counts[:], c.Dropped[:])
 		counts[push.DropNone], counts[routing.CountKept] = c.Delivered, c.Kept
-		done(results, &counts)
-	})
+		sum.Add(&counts)
+		if d.itemized {
+			each = append(each, counts)
+		}
+	}
+	d.done(d.results, &sum, each)
 }
 
 // Presence updates a group's member list, and sends the frames for that to the members on this node.

@@ -164,7 +164,7 @@ func TestRelayReportsOutcomesWhilePublishersAreRefused(t *testing.T) {
 	relay.Begin()
 	defer relay.End()
 	var got []message.Outcome
-	relay.Deliver([][]byte{fleet.Got[0].Body}, routing.Source{}, func(o []message.Outcome, _ *routing.Counts) { got = o })
+	relay.Deliver([][]byte{fleet.Got[0].Body}, routing.Source{}, func(o []message.Outcome, _ *routing.Counts, _ []routing.Counts) { got = o })
 	if err != broker.ErrBusy || len(got) != 1 || got[0] != message.Routed {
 		t.Errorf("publishers get %v, and the relay reports %v", err, got)
 	}

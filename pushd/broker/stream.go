@@ -168,7 +168,9 @@ func (s *Stream) End() (added uint64) {
 	s.begun, s.unmetered = false, 0
 	if added = in.tally.Lines; added > 0 {
 		in.post(false)
-		in.receipt.Charge(&s.budget.Used, s.cost)
+		if in.receipt != nil { // Launch charges each message's own receipt
+			in.receipt.Charge(&s.budget.Used, s.cost)
+		}
 	}
 	s.noteBusy(in.at)
 	return added

@@ -9,7 +9,10 @@ import (
 )
 
 // flightsMax limits the messages of one stream that are under way with an outcome of their own.
-const flightsMax = 256
+const flightsMax = 512
+
+// batchCostMax limits the work that Launch adds to a batch which the budget has admitted for its first message.
+const batchCostMax = 256 << 10
 
 // MayLaunch adds a message to the stream's sequence, and reports whether Launch may send it beside the messages that are
 // under way. If not, the caller must Collect them first.
@@ -18,8 +21,9 @@ func (s *Stream) MayLaunch(m *message.Message) bool {
 	return !p.MayOvertake(&s.sequence, m) && len(s.flights) < flightsMax && p.hasSpareReceipts()
 }
 
-// Launch publishes one message as a batch, for a caller that needs the outcome of each message. It does not wait for the
-// outcome. After ErrMoved or ErrBusy, the message was not published. Collect may end ErrBusy.
+// Launch adds a message for a caller that needs the outcome of each message. It begins a batch if there is none, so the
+// caller must not block until End or Collect. After ErrMoved or ErrBusy, the message was not published. Collect may end
+// ErrBusy.
 func (s *Stream) Launch(m *message.Message) error {
 	own := s.in.p.Receipts.Open()
 	if own == nil && len(s.flights) == 0 { // a stream that was opened can always go on with one message at a time
@@ -28,13 +32,23 @@ func (s *Stream) Launch(m *message.Message) error {
 	if own == nil {
 		return ErrBusy
 	}
-	s.estimateFor(m)
-	if !s.begin(own) {
-		own.Close()
-		return ErrMoved
+	w := s.in.p.workOf(m)
+	budget := s.in.p.budgetsOf(m).of(w, false)
+	if budget != s.budget || s.NeedsOwnTurn(m) || s.cost > batchCostMax {
+		s.End()
 	}
+	if !s.begun {
+		s.budget, s.cost = budget, w.cost
+		if !s.begin(own) {
+			own.Close()
+			return ErrMoved
+		}
+	}
+	s.in.switchReceipt(own)
+	s.in.forwarded.shared = s.sequence.shared
 	s.Add(m)
-	s.End()
+	s.in.switchReceipt(nil)
+	own.Charge(&budget.Used, w.cost)
 	s.flights = append(s.flights, own)
 	return nil
 }
@@ -42,6 +56,7 @@ func (s *Stream) Launch(m *message.Message) error {
 // Collect passes on the outcomes of the launched messages, in their order. It waits for all of them together, and longer
 // than wait for the store. It holds no slot of publish.concurrency, so each may block. beforeWait precedes every wait.
 func (s *Stream) Collect(wait time.Duration, beforeWait func(), each func(receipt.Counts)) {
+	s.End()
 	p := s.in.p
 	began := p.Clock()
 	for _, flight := range s.flights {

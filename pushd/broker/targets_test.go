@@ -60,7 +60,7 @@ func TestUserAndGroupHaveSeparateIDsInAFleet(t *testing.T) {
 	defer relay.End()
 	for _, want := range []routing.Counts{{push.DropNone: 6}, {push.DropDuplicate: 2}} {
 		var got routing.Counts
-		relay.Deliver([][]byte{owners.Got[0].Body, owners.Got[1].Body}, routing.Source{}, func(_ []message.Outcome, c *routing.Counts) { got = *c })
+		relay.Deliver([][]byte{owners.Got[0].Body, owners.Got[1].Body}, routing.Source{}, func(_ []message.Outcome, c *routing.Counts, _ []routing.Counts) { got = *c })
 		if got != want {
 			t.Errorf("the gateway counts %v, want %v", got, want)
 		}

@@ -46,7 +46,7 @@ type Gateway interface {
 	Full() bool
 	Close()
 
-	Deliver(bodies [][]byte, from routing.Source, done func([]message.Outcome, *routing.Counts))
+	Deliver(bodies [][]byte, from routing.Source, done func([]message.Outcome, *routing.Counts, []routing.Counts))
 	Gap(missed func(partition.Name) bool, emptyGroups []string)
 	Presence(*message.RosterUpdate)
 	Identify(body []byte) (mark, id uint64)

@@ -36,8 +36,8 @@ func (h host) Deliver(t routing.Ticket, messages []routing.Message) {
 		for i := range messages {
 			bodies[i] = messages[i].Body
 		}
-		h.gateway.Deliver(bodies, t.Source, func(results []message.Outcome, counts *routing.Counts) {
-			h.doSoon(func() { h.core.Delivered(t, results, counts) })
+		h.gateway.Deliver(bodies, t.Source, func(results []message.Outcome, counts *routing.Counts, each []routing.Counts) {
+			h.doSoon(func() { h.core.Delivered(t, results, counts, each) })
 		})
 	})
 }

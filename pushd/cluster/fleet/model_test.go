@@ -228,14 +228,14 @@ func (g modelGateway) Restore(body []byte, _ time.Duration, _, _ string) slab.Re
 	return msg
 }
 
-func (g modelGateway) Deliver(bodies [][]byte, _ routing.Source, done func([]message.Outcome, *routing.Counts)) {
+func (g modelGateway) Deliver(bodies [][]byte, _ routing.Source, done func([]message.Outcome, *routing.Counts, []routing.Counts)) {
 	for _, body := range bodies {
 		mark, _ := g.Identify(body)
 		msg := g.Restore(body, 0, "u", "")
 		g.n.Route([]byte("u"), msg, mark, nil)
 		g.n.msgs.Release(msg)
 	}
-	done(make([]message.Outcome, len(bodies)), &routing.Counts{})
+	done(make([]message.Outcome, len(bodies)), &routing.Counts{}, nil)
 }
 
 // modelClient is a client and its connection.

@@ -11,6 +11,12 @@ import (
 // the resend buffer or the link to an owner is full, or when too many of the publisher's messages have
 // no outcome yet. That passes the pressure of a slow gateway on to the publishers who send to it.
 func (n *Node) Publish(from Publisher, messages []Message) (taken int) {
+	if from.Shared != nil && from.Shared != n.Shared() {
+		if n.entry.unanswered[from.Receipt] > 0 {
+			return 0
+		}
+		messages = messages[:min(1, len(messages))]
+	}
 	return n.entry.publish(from, messages)
 }
 
@@ -56,9 +62,9 @@ func (n *Node) Shared() *partition.Set { return n.sharing.partitions() }
 // A member that is down passes.
 func (n *Node) CheckOwner(member string) (confirmed bool) { return n.gateway.checkOwner(member) }
 
-// Delivered answers a call of Host.Deliver, and takes over results.
-func (n *Node) Delivered(t Ticket, results []message.Outcome, counts *Counts) {
-	n.gateway.delivered(t, results, counts)
+// Delivered answers a call of Host.Deliver, and takes over the slices. each is nil unless the ticket is itemized.
+func (n *Node) Delivered(t Ticket, results []message.Outcome, counts *Counts, each []Counts) {
+	n.gateway.delivered(t, results, counts, each)
 }
 
 // SteadyFor returns the time since this node last had to repeat a subscription, to a new owner or over a new link.

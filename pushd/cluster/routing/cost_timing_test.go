@@ -52,7 +52,7 @@ func (l *bareLink) Send(b []byte, _ bool) error {
 
 func (h bareHost) Deliver(t Ticket, messages []Message) {
 	results := slices.Repeat([]message.Outcome{message.Routed}, len(messages))
-	h.w.after(0, func() { h.do(func() { h.Delivered(t, results, &Counts{}) }) })
+	h.w.after(0, func() { h.do(func() { h.Delivered(t, results, &Counts{}, nil) }) })
 }
 
 func (h bareHost) Finished(_ uint32, _ []Message, results []message.Outcome, _ *Counts) {

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
@@ -36,6 +37,11 @@ type entry struct {
 type Publisher struct {
 	Receipt uint32 // passed to Host.Finished
 	Patient bool   // see Batch
+	// Itemized gives each message a call of Host.Finished of its own, with Message.Receipt and its own counts.
+	Itemized bool
+	// Shared, if set, is the value of Node.Shared by which the messages cannot overtake each other on a connection. If
+	// it is out of date, Publish takes one message at a time.
+	Shared *partition.Set
 }
 
 // publication is consecutive messages of one call of Publish, which fit into one record.
@@ -44,7 +50,8 @@ type publication struct {
 	at      time.Duration
 	first   uint64 // number
 	open    int    // messages without an outcome
-	toUser  bool   // it is a single message to a user
+	several bool   // it began with more than one message
+	toUser  bool   // it is a single message to a user, or stands for such messages
 	element *list.Element
 }
 
@@ -56,11 +63,17 @@ type heldMessage struct {
 // batchBytes limits a record, unless a single message is larger.
 const batchBytes = 48 << 10
 
+// itemizedMax is the most messages that fit into batchBytes.
+const itemizedMax = batchBytes / messageOverhead
+
+const messageOverhead = 64
+
 func (en *entry) publish(from Publisher, messages []Message) (taken int) {
 	en.release()
 	limits := en.host.Limits()
 	free := min(limits.Window-en.unanswered[from.Receipt], limits.Buffer-en.buffered)
 	first, start, size := en.number, 0, 0
+	singly := from.Itemized && !en.allItemize()
 	for ; taken < len(messages) && free > 0; taken++ {
 		m := &messages[taken]
 		if to := en.routes.firstHop(m); to != en.self && to.roomAt <= first+uint64(start) { // once for each record
@@ -73,7 +86,7 @@ func (en *entry) publish(from Publisher, messages []Message) (taken int) {
 		m.number = en.number
 		free -= m.size()
 		size += m.size()
-		if size >= batchBytes {
+		if size >= batchBytes || singly {
 			en.accept(from, messages[start:taken+1], size)
 			start, size = taken+1, 0
 		}
@@ -84,16 +97,21 @@ func (en *entry) publish(from Publisher, messages []Message) (taken int) {
 	return taken
 }
 
+// allItemize is false while a reachable member runs release 0.8.0.
+func (en *entry) allItemize() bool {
+	return !slices.ContainsFunc(en.sorted, func(p *peer) bool { return p != en.self && en.live.has(p.slot) && !p.itemizes })
+}
+
 func (en *entry) accept(from Publisher, messages []Message, size int) {
-	p := &publication{Publisher: from, at: en.host.Now(), first: messages[0].number, open: len(messages)}
-	p.toUser = len(messages) == 1 && messages[0].To.IsUser()
+	p := &publication{Publisher: from, at: en.host.Now(), first: messages[0].number, open: len(messages), several: len(messages) > 1}
+	p.toUser = (len(messages) == 1 || from.Itemized) && slices.ContainsFunc(messages, func(m Message) bool { return m.To.IsUser() })
 	p.element = en.publications.PushBack(p)
 	en.unanswered[from.Receipt] += size
 	en.buffered += size
 	en.forward(p, messages)
 }
 
-func (m *Message) size() int { return 64 + len(m.Body) }
+func (m *Message) size() int { return messageOverhead + len(m.Body) }
 
 func (en *entry) idle() bool { return en.buffered == 0 }
 
@@ -173,8 +191,8 @@ func (en *entry) takeHeld(match func(*Message) bool, take func(*publication, []M
 }
 
 // finishMessages takes messages out of the resend buffer, and reports their outcomes.
-func (en *entry) finishMessages(p *publication, messages []Message, results []message.Outcome, counts *Counts) {
-	size := 0
+func (en *entry) finishMessages(p *publication, messages []Message, a *Answer) {
+	size, results := 0, a.Results
 	for i := range messages {
 		m := &messages[i]
 		size += m.size()
@@ -183,7 +201,7 @@ func (en *entry) finishMessages(p *publication, messages []Message, results []me
 			results[i] |= message.Unreachable
 		}
 	}
-	en.ids.keepCopies(messages, results, counts, p.at)
+	en.ids.keepCopies(messages, results, &a.Counts, p.at)
 	for i := range messages {
 		if !messages[i].To.IsUser() { // only a user can be absent
 			results[i] |= message.Routed
@@ -198,5 +216,12 @@ func (en *entry) finishMessages(p *publication, messages []Message, results []me
 	if p.open == 0 {
 		en.publications.Remove(p.element)
 	}
-	en.host.Finished(p.Receipt, messages, results, counts)
+	if !p.Itemized {
+		en.host.Finished(p.Receipt, messages, results, &a.Counts)
+		return
+	}
+	each := a.itemize()
+	for i := range messages {
+		en.host.Finished(messages[i].Receipt, messages[i:i+1], results[i:i+1], &each[i])
+	}
 }

@@ -418,7 +418,7 @@ func (gw *gateway) noteConfirmed(from *peer, serial uint64, r *reader) {
 }
 
 func (gw *gateway) onDeliver(from *peer, b *Batch) {
-	t, now := Ticket{Source: Source{b.origin == gw.origin, b.sent, b.routed}, from: from, serial: b.Serial, patient: b.Patient}, gw.host.Now()
+	t, now := Ticket{Source: Source{b.origin == gw.origin, b.Itemized, b.sent, b.routed}, from: from, serial: b.Serial, patient: b.Patient}, gw.host.Now()
 	t.Lane = gw.laneOf(from, b.Messages)
 	messages, seen := b.Messages[:0], gw.repeats.of(b.origin, b.floor, now)
 	var missed markers
@@ -445,7 +445,7 @@ func (gw *gateway) onDeliver(from *peer, b *Batch) {
 	}
 	gw.applyMarkers(missed)
 	if len(messages) == 0 && t.Lane != 0 {
-		gw.delivered(t, nil, &Counts{})
+		gw.delivered(t, nil, &Counts{}, nil)
 		return
 	}
 	gw.host.Deliver(t, messages)
@@ -491,12 +491,25 @@ func (gw *gateway) resultOfRepeat(m *Message) message.Outcome {
 	return message.Absent
 }
 
-func (gw *gateway) delivered(t Ticket, results []message.Outcome, counts *Counts) {
-	for _, s := range t.skipped {
-		results = slices.Insert(results, s.index, s.result)
+func (gw *gateway) delivered(t Ticket, results []message.Outcome, counts *Counts, each []Counts) {
+	a := Answer{Serial: t.serial, Results: results, Counts: *counts, Each: each}
+	if len(t.skipped) > 0 {
+		a.Results = withSkipped(results, t.skipped, func(s skipped) message.Outcome { return s.result })
+		if each != nil {
+			a.Each = withSkipped(each, t.skipped, func(skipped) Counts { return Counts{} })
+		}
 	}
-	a := Answer{Serial: t.serial, Results: results, Counts: *counts}
 	gw.sendAnswer(t.from, &a, !t.patient)
+}
+
+// withSkipped returns the values of the delivered messages, with a value for each skipped message in its place.
+func withSkipped[T any](delivered []T, left []skipped, valueOf func(skipped) T) []T {
+	all := make([]T, 0, len(delivered)+len(left))
+	for _, s := range left {
+		n := s.index - len(all)
+		all, delivered = append(append(all, delivered[:n]...), valueOf(s)), delivered[n:]
+	}
+	return append(all, delivered...)
 }
 
 func (gw *gateway) lastGroupMessages(groups []partition.Name) []GroupMessage {

@@ -11,6 +11,7 @@ import (
 type greeting struct {
 	greeted    bool          // its hello has arrived, and has stated its epoch: the keepers may be down
 	tooOld     bool          // its last hello was that of a release before build.Oldest
+	itemizes   bool          // it knows Batch.Itemized, which release 0.8.0 does not
 	unmet      bool          // it may still rely on the subscriptions of this node's previous process
 	upgradedAt time.Duration // when its successor process responded
 
@@ -24,6 +25,7 @@ type hello struct {
 	epoch       string
 	outnumbered bool   // see peer
 	shared      []byte // a partition.Set
+	itemizes    bool
 }
 
 // readHello fails for the hello of a release before build.Oldest, which is shorter.
@@ -36,6 +38,7 @@ func readHello(r *reader, now time.Duration) hello {
 	h.shared = r.Bytes()
 	r.Bool()
 	r.Bool()
+	h.itemizes = r.More() && r.Bool()
 	return h
 }
 
@@ -54,6 +57,7 @@ func (n *Node) greet(p *peer) {
 	w.bytes(n.sharing.ownBytes())
 	w.bool(true) // release 0.8.0 takes a node without these two flags for an older one
 	w.bool(true)
+	w.bool(true) // see greeting.itemizes
 	n.send(p, w, true)
 	n.statuses.greet(p)
 	p.outage, p.outnumbered = outage{}, false
@@ -81,7 +85,7 @@ func (n *Node) onHello(from *peer, r *reader) {
 		n.isolation.noteOutnumbered(from, h.outage)
 	}
 	n.setEpoch(from, h.epoch)
-	from.greeted = true
+	from.greeted, from.itemizes = true, h.itemizes
 	n.sharing.merge(h.shared)
 	n.losses.markOutdated(from, h.outage)
 	from.outdated = outage{}

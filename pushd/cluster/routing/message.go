@@ -5,6 +5,7 @@ import (
 	"iter"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/system/codec"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
@@ -15,7 +16,8 @@ type Message struct {
 	ID   uint64 // hash of the target and the publisher's ID; 0 if there is none
 	Body []byte // opaque here; Node.Publish keeps it until the message has an outcome
 
-	Everywhere bool // the owner also sends it to the reachable gateways without a receiver
+	Everywhere bool   // the owner also sends it to the reachable gateways without a receiver
+	Receipt    uint32 // on the entry node, with Publisher.Itemized: passed to Host.Finished
 
 	rerouted bool            // an earlier message of the partition may still be under way through another owner
 	result   message.Outcome // on the entry node: of the gateways for which an owner has bounced it
@@ -38,12 +40,33 @@ func pick(messages []Message, which []int) []Message {
 // deliveries, and CountKept the connections that will get a message from the replay buffer.
 type Counts [CountKept + 1]uint64
 
-func (c *Counts) add(other *Counts) {
-	if other == nil {
-		return
-	}
+// Add adds other counts.
+func (c *Counts) Add(other *Counts) {
 	for reason, count := range other {
 		c[reason] += count
+	}
+}
+
+func (c *Counts) appendTo(w writer) writer {
+	for reason, n := range c {
+		if n > 0 {
+			if w.uint(n); reason == CountKept {
+				reason = keptOnWire
+			}
+			w.uint(uint64(reason))
+		}
+	}
+	w.uint(0)
+	return w
+}
+
+func (c *Counts) read(r *reader) {
+	for n := r.Uint(); n > 0; n = r.Uint() {
+		if reason := r.Uint(); reason == keptOnWire {
+			c[CountKept] += n
+		} else {
+			c[min(reason, uint64(CountKept-1))] += n
+		}
 	}
 }
 
@@ -57,6 +80,7 @@ const keptOnWire = 255
 type Batch struct {
 	Serial   uint64 // of the request
 	Patient  bool   // no publisher waits for the answer, so it may travel with a later frame
+	Itemized bool   // the answer has the counts of each message
 	Messages []Message
 
 	origin       uint64 // the process that accepted the messages
@@ -75,6 +99,12 @@ const (
 	flagReroutedBroadcast // release 0.8.0 sends it in place of flagRerouted
 
 	floorShift = 5 // the bits from here on are 1 + the distance from the floor to the message's number
+)
+
+// The bits of a batch's mode.
+const (
+	modePatient = 1 << iota
+	modeItemized
 )
 
 func (b *Batch) flags(first *Message) (flags uint64) {
@@ -104,7 +134,7 @@ func (b *Batch) selected(which []int) iter.Seq[*Message] {
 func (b *Batch) appendRecord(w writer, kind byte, which []int) []byte {
 	w = append(w, kind)
 	w.uint(b.Serial)
-	w.bool(b.Patient)
+	w.uint(codec.Bit(b.Patient)*modePatient | codec.Bit(b.Itemized)*modeItemized)
 	w.uint(b.origin)
 	if w.hash(b.sent); kind == kindDeliver {
 		w.hash(b.routed)
@@ -135,7 +165,8 @@ func (b *Batch) appendRecord(w writer, kind byte, which []int) []byte {
 }
 
 func readBatch(kind byte, r *reader) Batch {
-	b := Batch{Serial: r.Uint(), Patient: r.Bool(), origin: r.Uint(), sent: r.Fixed64()}
+	serial, mode := r.Uint(), r.Uint()
+	b := Batch{Serial: serial, Patient: mode&modePatient != 0, Itemized: mode&modeItemized != 0, origin: r.Uint(), sent: r.Fixed64()}
 	if kind == kindDeliver {
 		b.routed = r.Fixed64()
 	}
@@ -163,43 +194,43 @@ type Answer struct {
 	Serial  uint64
 	Results []message.Outcome // by message
 	Counts  Counts
+	Each    []Counts // by message, for an itemized batch; their sum is Counts
 
 	payloads [][]byte // replay buffers
 }
 
 func (a *Answer) appendRecord(w writer) []byte {
-	w = append(w, kindAnswer)
+	if a.Each == nil {
+		w = append(w, kindAnswer)
+	} else {
+		w = append(w, kindItemized)
+	}
 	w.uint(a.Serial)
 	w.uint(uint64(len(a.Results)))
 	for _, result := range a.Results {
 		w.uint(uint64(result))
 	}
-	for reason, n := range a.Counts {
-		if n > 0 {
-			if w.uint(n); reason == CountKept {
-				reason = keptOnWire
-			}
-			w.uint(uint64(reason))
-		}
+	w = a.Counts.appendTo(w)
+	for i := range a.Each {
+		w = a.Each[i].appendTo(w)
 	}
-	w.uint(0)
 	for _, p := range a.payloads {
 		w.bytes(p)
 	}
 	return w
 }
 
-func readAnswer(r *reader) *Answer {
+func readAnswer(kind byte, r *reader) *Answer {
 	a := &Answer{Serial: r.Uint()}
 	a.Results = make([]message.Outcome, r.Count())
 	for i := range a.Results {
 		a.Results[i] = message.Outcome(r.Uint())
 	}
-	for n := r.Uint(); n > 0; n = r.Uint() {
-		if reason := r.Uint(); reason == keptOnWire {
-			a.Counts[CountKept] += n
-		} else {
-			a.Counts[min(reason, uint64(CountKept-1))] += n
+	a.Counts.read(r)
+	if kind == kindItemized && len(a.Results) <= itemizedMax {
+		a.Each = make([]Counts, len(a.Results))
+		for i := range a.Each {
+			a.Each[i].read(r)
 		}
 	}
 	for r.More() {
@@ -214,4 +245,39 @@ func (a *Answer) result(i int) message.Outcome {
 		return message.Unreachable
 	}
 	return a.Results[i]
+}
+
+// addCounts adds the counts of a gateway's answer for some of n messages, given by their indexes.
+func (a *Answer) addCounts(part *Answer, which []int, n int) {
+	a.Counts.Add(&part.Counts)
+	if len(part.Each) != len(which) || len(which) == 0 {
+		return
+	}
+	if a.Each == nil {
+		a.Each = make([]Counts, n)
+	}
+	for k, i := range which {
+		a.Each[i].Add(&part.Each[k])
+	}
+}
+
+// itemize returns the counts of each message. If a node has not itemized its part, which happens only while it
+// returns to release 0.8.0, the messages that have reached a connection become message.Unknown.
+func (a *Answer) itemize() []Counts {
+	if len(a.Results) == 1 {
+		return []Counts{a.Counts}
+	}
+	var sum Counts
+	for i := range a.Each {
+		sum.Add(&a.Each[i])
+	}
+	if sum == a.Counts && a.Each != nil {
+		return a.Each
+	}
+	for i, result := range a.Results {
+		if sum != a.Counts && result&message.Routed != 0 {
+			a.Results[i] |= message.Unknown
+		}
+	}
+	return make([]Counts, len(a.Results))
 }

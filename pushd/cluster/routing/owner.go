@@ -332,7 +332,7 @@ func (ow *owner) deliverAt(gateway *peer, f *fanOut, which []int) {
 			}
 			return
 		}
-		f.answer.Counts.add(&a.Counts)
+		f.answer.addCounts(a, which, len(f.batch.Messages))
 		for k, i := range which {
 			f.answer.Results[i] |= a.result(k)
 		}
@@ -345,6 +345,9 @@ func (ow *owner) deliverAt(gateway *peer, f *fanOut, which []int) {
 		ow.losses.markLost(gateway, pick(f.batch.Messages, which))
 		a := &Answer{Results: slices.Repeat([]message.Outcome{message.Routed}, len(which))}
 		a.Counts[push.DropLinkFull] = uint64(len(which))
+		if f.batch.Itemized {
+			a.Each = slices.Repeat([]Counts{{push.DropLinkFull: 1}}, len(which))
+		}
 		done(a)
 	default:
 		b := *f.batch

@@ -21,6 +21,7 @@ const (
 	kindPublish     byte = 'P' // serial, flags, origin, the entry node's stamp, messages
 	kindDeliver     byte = 'D' // the same, with the owner's stamp before the messages
 	kindAnswer      byte = 'A' // serial, results, counts, payloads
+	kindItemized    byte = 'e' // an answer with the counts of each message before the payloads
 	kindIDs         byte = 'I' // triples of a partition, the hash of a message ID, and its age
 	kindAttend      byte = 'J' // group, user, whether the user is present, info
 	kindRoster      byte = 'L' // group, mode, pairs of a user and info
@@ -57,10 +58,11 @@ func Decode(b []byte) Record {
 		if batch := readBatch(record.kind, r); !r.Failed() {
 			record.batch = &batch
 		}
-	case kindAnswer:
-		if answer := readAnswer(r); !r.Failed() {
+	case kindAnswer, kindItemized:
+		if answer := readAnswer(record.kind, r); !r.Failed() {
 			record.answer = answer
 		}
+		record.kind = kindAnswer
 	}
 	return record
 }

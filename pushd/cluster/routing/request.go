@@ -40,7 +40,8 @@ func (rq *requests) all() iter.Seq[*request]     { return maps.Values(rq.open) }
 
 // Source says how the messages of a Deliver call have come to this node.
 type Source struct {
-	Own bool // they were published here
+	Own      bool // they were published here
+	Itemized bool // Node.Delivered needs the counts of each message
 	// The values of Host.Stamp when the entry node and the owner sent them.
 	Sent, Routed uint64
 }

@@ -27,10 +27,16 @@ type flight struct {
 
 	requests int     // to the owner and to gateways, without an answer
 	answer   *Answer // of the owner; nil if that request has failed
-	direct   *Counts // of the gateways that got messages directly
+	direct   []directAnswer
 
 	sending int      // direct deliveries that have not ended
 	awaited []uint64 // serials of the owner's await records, which are answered when sending reaches 0
+}
+
+// directAnswer is the answer of a gateway that got some messages of a flight directly.
+type directAnswer struct {
+	*Answer
+	which []int
 }
 
 // resendSilences is the age, in units of Limits.Silence, beyond which a message is not sent again.
@@ -57,7 +63,7 @@ func (en *entry) launch(owner *peer, p *publication, messages []Message) {
 }
 
 func (en *entry) batchOf(p *publication, messages []Message) Batch {
-	return Batch{Patient: p.Patient, Messages: messages, origin: en.origin, floor: en.floor(), sent: en.host.Stamp()}
+	return Batch{Patient: p.Patient, Itemized: p.Itemized && p.several, Messages: messages, origin: en.origin, floor: en.floor(), sent: en.host.Stamp()}
 }
 
 // drain holds further messages for an owner until its current flights have ended.
@@ -78,8 +84,10 @@ func (en *entry) endRequestOf(f *flight) {
 	}
 	switch {
 	case f.answer != nil:
-		f.answer.Counts.add(f.direct)
-		en.finishMessages(f.of, f.messages, f.answer.Results, &f.answer.Counts)
+		for _, direct := range f.direct {
+			f.answer.addCounts(direct.Answer, direct.which, len(f.messages))
+		}
+		en.finishMessages(f.of, f.messages, f.answer)
 	case en.host.Now()-f.of.at < resendSilences*en.host.Limits().Silence:
 		en.resent += uint64(len(f.messages))
 		for _, m := range f.messages {
@@ -97,7 +105,7 @@ func (en *entry) abandon(p *publication, messages []Message) {
 	for _, gateway := range en.sorted {
 		en.losses.markLost(gateway, messages)
 	}
-	en.finishMessages(p, messages, slices.Repeat([]message.Outcome{message.Unreachable}, len(messages)), &Counts{})
+	en.finishMessages(p, messages, &Answer{Results: slices.Repeat([]message.Outcome{message.Unreachable}, len(messages))})
 }
 
 func (en *entry) abandonHeld() { en.takeHeld(func(*Message) bool { return true }, en.abandon) }
@@ -182,9 +190,6 @@ func (en *entry) onBounce(from *peer, r *reader) {
 // sendDirectly sends bounced messages to their gateway, which is nil if it is not a member here.
 func (en *entry) sendDirectly(f *flight, gateway *peer, which []int) {
 	b := en.batchOf(f.of, pick(f.messages, which))
-	if f.direct == nil {
-		f.direct = &Counts{}
-	}
 	done := func(a *Answer) {
 		for k, i := range which {
 			f.messages[i].result |= a.result(k)
@@ -192,7 +197,7 @@ func (en *entry) sendDirectly(f *flight, gateway *peer, which []int) {
 		if a == nil {
 			en.losses.markLost(gateway, b.Messages)
 		} else {
-			f.direct.add(&a.Counts)
+			f.direct = append(f.direct, directAnswer{a, which})
 		}
 		en.endDirectDelivery(f)
 	}

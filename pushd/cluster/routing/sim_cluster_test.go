@@ -455,10 +455,10 @@ func (p *process) Missed(names func(partition.Name) bool) {
 // publish sends messages whose bodies depend on their numbers.
 func (p *process) publish(to partition.Name, count int, body func(number int) []byte) {
 	c := p.c
-	from := Publisher{Receipt: uint32(len(c.messages)), Patient: count > 1}
+	from := Publisher{Receipt: uint32(len(c.messages)), Patient: count > 1, Itemized: len(c.messages)%2 == 0}
 	var batch []Message
 	for range count {
-		batch = append(batch, Message{To: to, Body: body(len(c.messages))})
+		batch = append(batch, Message{To: to, Receipt: uint32(len(c.messages)), Body: body(len(c.messages))})
 		c.messages = append(c.messages, &published{number: len(c.messages), entry: p, to: to, at: p.Now()})
 	}
 	if p.Publish(from, batch) != count {

@@ -34,7 +34,7 @@ func (rs receivers) Deliver(t Ticket, messages []Message) {
 			}
 		}
 	}
-	p.c.clock.after(0, func() { p.do(func() { p.Delivered(t, results, &Counts{}) }) })
+	p.c.clock.after(0, func() { p.do(func() { p.Delivered(t, results, &Counts{}, nil) }) })
 }
 
 func (rs receivers) Missed(names func(partition.Name) bool) {

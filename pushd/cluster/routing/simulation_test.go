@@ -388,7 +388,7 @@ func TestRoomsAgreeAfterFaults(t *testing.T) {
 
 func TestAnswerKeepsItsCounts(t *testing.T) {
 	want := Answer{Serial: 9, Results: []message.Outcome{message.Routed, 0}, Counts: Counts{0: 3, 2: 1, CountKept: 2}}
-	if got := readAnswer(newReader(want.appendRecord(nil)[1:])); got.Counts != want.Counts || !slices.Equal(got.Results, want.Results) {
+	if got := readAnswer(kindAnswer, newReader(want.appendRecord(nil)[1:])); got.Counts != want.Counts || !slices.Equal(got.Results, want.Results) {
 		t.Errorf("got %+v", got)
 	}
 }

@@ -248,14 +248,19 @@ func (n *simNode) checkLane(lane int, messages []Message) {
 func (n *simNode) Deliver(t Ticket, messages []Message) {
 	n.checkLane(t.Lane, messages)
 	results, counts := make([]message.Outcome, len(messages)), &Counts{}
+	each := make([]Counts, len(messages))
 	for i, m := range messages {
 		if c := n.clients[m.To]; c != nil {
 			c.got = append(c.got, int(binary.LittleEndian.Uint32(m.Body)))
 			results[i] = message.Routed
 			counts[push.DropNone]++
+			each[i][push.DropNone]++
 		}
 	}
-	n.later(func() { n.Delivered(t, results, counts) })
+	if !t.Itemized {
+		each = nil
+	}
+	n.later(func() { n.Delivered(t, results, counts, each) })
 }
 
 func (n *simNode) Finished(receipt uint32, _ []Message, results []message.Outcome, counts *Counts) {
