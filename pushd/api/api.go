@@ -4,6 +4,8 @@ package api
 
 import (
 	"context"
+	"slices"
+	"strings"
 	"sync"
 
 	"github.com/pushfleet/pushfleet/pushd/broker"
@@ -38,12 +40,13 @@ type Server struct {
 	batches  sync.Pool     // of *batch
 	largeJob chan struct{} // held while a job with a large body starts, to limit its memory
 	lists    memberLists
+	repeated []route    // on other nodes: those with a name in their path
 	summing  sync.Mutex // held by sumInbox, to limit its memory
 }
 
 // New returns the API of a broker.
 func New(b *broker.Broker) *Server {
-	return &Server{
+	p := &Server{
 		Outcomes: new(outcome.Meter),
 		broker:   b,
 		largeJob: make(chan struct{}, 1),
@@ -51,4 +54,6 @@ func New(b *broker.Broker) *Server {
 		messages: sync.Pool{New: func() any { return new(message.Message) }},
 		batches:  sync.Pool{New: func() any { return new(batch) }},
 	}
+	p.repeated = slices.DeleteFunc(p.routes(), func(t route) bool { return !strings.Contains(t.path, "{") })
+	return p
 }

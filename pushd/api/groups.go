@@ -38,7 +38,7 @@ func (p *Server) serveMembers(w http.ResponseWriter, r *http.Request, group stri
 		p.serveVisibleMembers(w, r, group, after, n)
 		return
 	}
-	key := memberListKey{group, wantsConnected(r)}
+	key := memberListKey{group, wantsConnected(r), wantsOwn(r)}
 	list := p.lists.get(key)
 	isNew := list == nil || after == ""
 	if isNew {
@@ -64,6 +64,9 @@ func (p *Server) serveMembers(w http.ResponseWriter, r *http.Request, group stri
 // membersHere returns this node's part of a member list, with each member's connections to this node.
 func (p *Server) membersHere(r *http.Request, group string) (map[string]int, error) {
 	if p.broker.Router.Presence.Watches(group) && !wantsConnected(r) {
+		if wantsOwn(r) {
+			return p.broker.Router.Presence.Local(group), nil
+		}
 		return p.broker.Router.PresenceMembers(group), nil
 	}
 	return p.broker.Members(r.Context(), group)

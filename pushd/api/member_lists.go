@@ -46,8 +46,8 @@ func (l *memberList) page(group, after string, n int) pushdapi.Members {
 }
 
 type memberListKey struct {
-	group     string
-	connected bool
+	group          string
+	connected, own bool
 }
 
 // memberLists keeps the lists that callers are paging through, so that a further page does not walk the whole group

@@ -68,8 +68,7 @@ func (p *Server) serveItself(ctx context.Context, method, uri string) []byte {
 		return nil
 	}
 	a := &memoryResponse{header: http.Header{}}
-	// Only routes with a name in their path are repeated on other nodes.
-	serveOne(a, r, slices.DeleteFunc(p.routes(), func(t route) bool { return !strings.Contains(t.path, "{") }))
+	serveOne(a, r, p.repeated)
 	if a.status != http.StatusOK {
 		return nil
 	}
@@ -100,6 +99,11 @@ const hashesMax = 150_000
 // countedParameter tells the other nodes that the caller knows the number of members, and needs no hashes.
 const countedParameter = "counted"
 
+// ownParameter tells the other nodes that the caller has the group's presence list, and lacks only their connections.
+const ownParameter = "own"
+
+func wantsOwn(r *http.Request) bool { return isFromNode(r) && r.URL.Query().Has(ownParameter) }
+
 func hashesOf(users []pushdapi.Member) []uint64 {
 	if len(users) > hashesMax {
 		return nil
@@ -119,6 +123,10 @@ func (p *Server) addMembers(r *http.Request, m *pushdapi.Members, here *memberLi
 	query.Del(countedParameter)
 	if counted > 0 {
 		query.Set(countedParameter, "1")
+	}
+	query.Del(ownParameter)
+	if p.broker.Router.Rosters.Has(m.Group) {
+		query.Set(ownParameter, "1")
 	}
 	r = r.Clone(r.Context())
 	r.URL.RawQuery = query.Encode()

@@ -212,6 +212,9 @@ func (c conn) ask(ctx context.Context, question string) ([]byte, error) {
 	if c.Conn == nil {
 		return nil, nats.ErrConnectionClosed
 	}
+	if c.IsConnected() {
+		return request(ctx, c.Conn, subject(c.to.ID), question, c.tag)
+	}
 	changed := c.StatusChanged(nats.CONNECTED, nats.CLOSED)
 	defer c.RemoveStatusListener(changed)
 	for !c.IsConnected() {

@@ -111,6 +111,14 @@ func (t *Table) Members(group string) []string {
 	return slices.Collect(maps.Keys(l.members))
 }
 
+// Has reports whether Members would return a list.
+func (t *Table) Has(group string) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	l := t.lists[group]
+	return l != nil && !l.crowded && len(l.members) > 0
+}
+
 // Changes counts the updates.
 func (t *Table) Changes() uint64 { return t.changes.Load() }
 

@@ -3,7 +3,7 @@ package router
 // PresenceMembers returns the members of a presence group as this node's clients know them, with the number of
 // connections that each has to this node. A member without a connection is listed until their leave frame is sent.
 func (r *Router) PresenceMembers(group string) map[string]int {
-	members := r.Presence.local(group)
+	members := r.Presence.Local(group)
 	for _, member := range r.Rosters.Members(group) {
 		if _, ok := members[member]; !ok {
 			members[member] = 0
@@ -12,8 +12,8 @@ func (r *Router) PresenceMembers(group string) map[string]int {
 	return members
 }
 
-// local returns the number of connections of each member who is connected to this node or has not left it yet.
-func (p *Presence) local(group string) map[string]int {
+// Local returns the number of connections of each member who is connected to this node or has not left it yet.
+func (p *Presence) Local(group string) map[string]int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	members := map[string]int{}
