@@ -241,6 +241,9 @@ func (t *Table) written(changes map[string][]change) {
 			t.release(user)
 		}
 	}
+	if t.count == 0 { // a map keeps the memory of a storm
+		t.pending, t.waiting = map[string][]change{}, map[string][]func(){}
+	}
 }
 
 // readFunc returns the stored records of users. A user without a record has the zero value.
