@@ -8,11 +8,11 @@ import (
 // This file has the only two tests that compare counts with their usual level.
 
 const (
-	lastingSteps = 3 // that a change must cover, so that an election or a restart is none
-	quietSteps   = 4 // without a failure, after which it has stopped
-	riseFactor   = 2
-	fallShare    = 0.15
-	usersMin     = 3
+	lastingSteps = 3    // that a change must cover, so that an election or a restart is none
+	quietSteps   = 4    // without a failure, after which it has stopped
+	riseFactor   = 2    // by which a count must exceed its usual level to have risen
+	fallShare    = 0.15 // of its usual level, which a count must lack to have fallen; with less missing, it is back
+	usersMin     = 3    // affected users that an incident needs
 )
 
 // rise is like span, for counts that are clearly above their usual level.
