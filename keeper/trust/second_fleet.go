@@ -14,7 +14,7 @@ import (
 )
 
 const (
-	formerEvery = 3 * time.Second
+	formerEvery = 3 * time.Second  // between two searches for the hosts from before a restore or recovery
 	noticeLife  = 20 * time.Second // longer than a round in which every request times out
 )
 
