@@ -19,6 +19,7 @@ var layers = [][]string{
 	{"pushd/node", "keeper", "internal"}, // A node can run a keeper in its own process.
 	{"pushctl", "bpf", "client", "internal"},
 	{"examples", "client"},
+	{"scripts", "client"},
 	{"dashboards", "internal"},
 }
 

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -29,10 +30,11 @@ func TestLibraryPublishesThroughAFailover(t *testing.T) {
 		var work sync.WaitGroup
 		defer work.Wait()
 		defer cancel()
-		p := newPublisher(c.fleet, c.h, 100, len(c.devices)*4/5, rand.New(rand.NewPCG(testlan.Seed(t), 100)))
-		work.Go(func() { p.runLibrary(ctx) })
+		p := &libraryPublisher{publisher: newPublisher(c.fleet, c.h, 100, len(c.devices)*4/5, rand.New(rand.NewPCG(testlan.Seed(t), 100)))}
+		work.Go(func() { p.run(ctx) })
 		for _, victim := range c.fleet.nodes[:2] {
-			time.Sleep(2 * time.Second) // of traffic
+			before := p.results.Load()
+			testlan.Eventually(t, "the library has published", func() bool { return p.results.Load() > before+100 })
 			victim.proc.Kill()
 			testlan.Eventually(t, "the keepers give "+victim.id+" up", func() bool { s := c.fleet.nodes[2].stats(); return s != nil && len(s.Links) == 1 })
 			victim.run()
@@ -42,8 +44,14 @@ func TestLibraryPublishesThroughAFailover(t *testing.T) {
 	})
 }
 
-// runLibrary queues bursts of messages until ctx ends, and then waits for their results.
-func (p *publisher) runLibrary(ctx context.Context) {
+// libraryPublisher is a back end that uses the Go library.
+type libraryPublisher struct {
+	*publisher
+	results atomic.Int64
+}
+
+// run queues bursts of messages until ctx ends, and then waits for their results.
+func (p *libraryPublisher) run(ctx context.Context) {
 	var urls []string
 	for _, n := range p.fleet.nodes {
 		urls = append(urls, "http://"+n.id)
@@ -57,12 +65,15 @@ func (p *publisher) runLibrary(ctx context.Context) {
 			}
 			n, s := p.begin(to, class)
 			m := publish.Message{User: s.User, Users: s.Users, Group: s.Group, ID: s.ID, Class: s.Class, Data: s.Data}
-			err := library.Queue(context.Background(), m, func(r publish.Result, err error) { p.h.answered(n, err == nil, resultOf(r)) })
+			err := library.Queue(context.Background(), m, func(r publish.Result, err error) {
+				p.h.answered(n, err == nil, resultOf(r))
+				p.results.Add(1)
+			})
 			if err != nil {
 				p.fleet.t.Error(err)
 			}
 		}
-		time.Sleep(10 * p.pace)
+		<-time.After(10 * p.pace)
 	}
 	if err := library.Flush(context.Background()); err != nil {
 		p.fleet.t.Error(err)
@@ -80,7 +91,7 @@ func resultOf(r publish.Result) pushdapi.Result {
 var messageID = regexp.MustCompile(`"id":"m(\d+)"`)
 
 // RoundTrip sends a request of the library to a node's socket, and records an attempt for each of its messages.
-func (p *publisher) RoundTrip(r *http.Request) (*http.Response, error) {
+func (p *libraryPublisher) RoundTrip(r *http.Request) (*http.Response, error) {
 	to := p.fleet.nodes[slices.IndexFunc(p.fleet.nodes, func(n *node) bool { return n.id == r.URL.Host })]
 	body, err := io.ReadAll(r.Body)
 	if err != nil {
