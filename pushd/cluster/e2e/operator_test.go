@@ -37,12 +37,15 @@ func (f *fleet) pushctl(says string, args ...string) {
 // TestOperator does to a fleet what operators do, and no message may be lost by it.
 func TestOperator(t *testing.T) {
 	underTraffic(t, true, func(c *crowd, check *publisher) {
+		// The crowd's polls send no gpos, so a broadcast between two requests is a real loss, which the restart would be blamed for.
+		c.h.noBroadcasts.Store(true)
 		c.trace(t, check)
 		c.drain(t)
 		out, err := c.fleet.command("restart", "--all", "--soak", "0s", "--rate", "1000/s").CombinedOutput()
 		if err != nil || strings.Count(string(out), "was back after") != 3 {
 			t.Fatalf("pushctl restart --all: %v\n%s", err, out)
 		}
+		c.h.noBroadcasts.Store(false)
 		c.fleet.healthy()
 		c.whole(t)
 		c.job(t, check)
