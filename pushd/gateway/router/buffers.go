@@ -17,6 +17,17 @@ func (s *shard) ensureBuffer(u uint32) replay.Buffer {
 	return s.buffers.Buffer(s.users[u].buffer)
 }
 
+// ensureBufferLater is ensureBuffer outside a new session. A buffer that continues a former position begins idle, and
+// would expire although its user is connected.
+func (s *shard) ensureBufferLater(u uint32) replay.Buffer {
+	isNew := s.users[u].buffer == 0
+	b := s.ensureBuffer(u)
+	if isNew && s.online(u) {
+		b.Connect(nil)
+	}
+	return b
+}
+
 // withBuffer calls f with the locked replay buffer of a user, if there is one.
 func (r *Router) withBuffer(user string, f func(replay.Buffer)) {
 	s, tag := r.lookup([]byte(user))
@@ -41,7 +52,7 @@ func (r *Router) withNewBuffer(user []byte, f func(b replay.Buffer, connected bo
 	if u == 0 {
 		return ErrFull
 	}
-	return f(s.ensureBuffer(u), s.online(u))
+	return f(s.ensureBufferLater(u), s.online(u))
 }
 
 // eachShard calls f with each shard, locked.

@@ -49,7 +49,7 @@ func (r *Router) login(user string, h push.Handle, head Link, resume *replay.Res
 	if u != 0 {
 		if again, n := s.holds(u, h); again {
 			if resume != nil {
-				s.ensureBuffer(u).StartLive(resume)
+				s.ensureBufferLater(u).StartLive(resume)
 			}
 			return head, nil
 		} else if n >= r.knobs.SessionsMax.Get() {

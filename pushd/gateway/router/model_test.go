@@ -331,6 +331,23 @@ func (m *model) check(t *rapid.T) {
 	}
 }
 
+func TestUserWhoBecomesResumableWhileConnectedStaysOnline(t *testing.T) {
+	b := newBench(t, 10, "replay.ttl", "1s")
+	defer b.close()
+	first, second := push.MakeHandle(0, 0, 1, 1), push.MakeHandle(0, 0, 2, 1)
+	head, _ := b.Login("ann", first, 0, &replay.Resume{})
+	b.Drop(first, head)
+	b.now += 2 * testTTL
+	b.Expire(b.now)
+	head, _ = b.Login("ann", second, 0, nil)
+	if _, err := b.Login("ann", second, head, &replay.Resume{}); err != nil {
+		t.Fatal(err)
+	}
+	if got := b.Counts(); got.Users != 1 {
+		t.Errorf("the router counts %+v, want one user online", got)
+	}
+}
+
 func (m *model) end(t *rapid.T) {
 	for h, c := range m.conns {
 		m.Drop(h, c.head)
