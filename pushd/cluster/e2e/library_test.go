@@ -73,7 +73,10 @@ func (p *libraryPublisher) run(ctx context.Context) {
 				p.fleet.t.Error(err)
 			}
 		}
-		<-time.After(10 * p.pace)
+		select {
+		case <-ctx.Done():
+		case <-time.After(10 * p.pace): // the rate of the traffic
+		}
 	}
 	if err := library.Flush(context.Background()); err != nil {
 		p.fleet.t.Error(err)
