@@ -1,8 +1,9 @@
 // Package admissions stores since when each user has been in each of their groups. A client's position cannot tell
 // that: it is one number for all groups, and the client can make it up.
 //
-// A user has one Record, which lies beside the acknowledgements and expires like them. A client learns that it has joined
-// a group only when the store has that, so that the crash of its node cannot cost it the group's stored messages.
+// A user has one Record, which lies beside the acknowledgements and expires like them. A client that joins a group waits
+// until the store has the admission, so that the crash of its node does not cost it the group's stored messages. It
+// does not wait for a store that fails or takes longer than SettleTime.
 package admissions
 
 import (
