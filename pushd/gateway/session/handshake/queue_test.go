@@ -38,6 +38,9 @@ func (unservedDialect) Claims(path string) bool { return path == "/dialect" }
 func (unservedDialect) Name() string            { return "unserved" }
 func (unservedDialect) Subprotocol() string     { return "" }
 
+// SocketID is asked for when a refused connection ends.
+func (unservedDialect) SocketID(protocol.ConnID) string { return "" }
+
 func starve(t *testing.T, knobs ...string) *starved {
 	s := &starved{}
 	began := time.Now()
