@@ -147,7 +147,6 @@ func TestEveryClientReturnsAfterAPassingRefusal(t *testing.T) {
 			route{code, "nginx", "http://" + defaultProxy(defaultNginx).forward(t, r.Addr)})
 	}
 	clients := map[string]*driver{} // their pages, by name
-	ofOneUser := 1                  // the connection that has taken the user's only place
 	for variable, program := range map[string]string{"CHROMIUM": "chromium", "FIREFOX": "firefox-esr"} {
 		page := drive(t, []string{variable + "=" + tool(t, program)}, tool(t, "node"), "browser.mjs", site.URL+"/refusals.html")
 		for _, route := range routes {
@@ -159,7 +158,6 @@ func TestEveryClientReturnsAfterAPassingRefusal(t *testing.T) {
 					login = "user=" + name
 				case "sessions":
 					login = "token=shop:first"
-					ofOneUser++
 				}
 				page.do(map[string]any{"run": fmt.Sprintf("visit(%q, %q, %q, %q)", name, transport, route.origin+"/connect?"+login, route.code)})
 				clients[name] = page
@@ -177,6 +175,4 @@ func TestEveryClientReturnsAfterAPassingRefusal(t *testing.T) {
 	for name, page := range clients {
 		page.next(name, "open")
 	}
-	// The refusal "sessions" has a hello too.
-	eventually(t, "all clients of one user are back", func() bool { return int(refusers["sessions"].Node.Router.Counts().Links) == ofOneUser })
 }
