@@ -5,7 +5,7 @@ DESTDIR  ?=
 FUZZTIME ?= 60s
 export TIMEOUT ?= 20m
 SOAK     ?= 30m
-LONG     ?= long fuzz
+LONG     ?= long properties fuzz
 GO       ?= go
 VERSION  ?= $(shell git describe --tags --dirty 2>/dev/null)
 LDFLAGS  ?= $(if $(VERSION),-X github.com/pushfleet/pushfleet/internal/system/build.Version=$(VERSION))
@@ -124,7 +124,7 @@ modules: $(RENDER)/node_modules/.package-lock.json $(JS)/node_modules/.package-l
 	cd $* && npm ci --ignore-scripts --legacy-peer-deps --no-audit --no-fund
 
 ##@ Long tests
-test-long: deps ## "make long" and "make fuzz", or the targets in LONG; takes hours
+test-long: deps ## "make long", "make properties" and "make fuzz", or the targets in LONG; takes hours
 	@$(MAKE) --no-print-directory -k -j1 $(LONG)
 
 long: prepare all-releases ## the tests with the tag "long", as root; ONLY=FOLDER selects some, as the next targets do
@@ -143,6 +143,9 @@ long soak-fleet soak-hosts soak-keeper soak-experiments simulate:
 
 referee: build ## compares status, top, why, rollouts and experiments with the clients' own records, from SEED (5001); needs an idle machine
 	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run TestScore -v ./internal/referee/e2e -referee.seed $(or $(SEED),5001)
+
+properties: build ## the logic and integration tests with random seeds, and with ten times the cases
+	@RAPID_SEED=0 RAPID_CHECKS=1000 TESTFLAGS=-count=1 scripts/test.sh logic integration
 
 fuzz: ## every fuzz target for FUZZTIME (60s)
 	scripts/fuzz.sh $(FUZZTIME)

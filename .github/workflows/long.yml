@@ -22,7 +22,7 @@ jobs:
       - id: plan
         run: |
           go run ./internal/testsupport/testplan packages long >packages
-          echo "parts=$(jq -Rnc '[inputs | "long ONLY=" + .] + ["fuzz"]' packages)" >>"$GITHUB_OUTPUT"
+          echo "parts=$(jq -Rnc '[inputs | "long ONLY=" + .] + ["properties", "fuzz"]' packages)" >>"$GITHUB_OUTPUT"
 
   test:
     needs: plan

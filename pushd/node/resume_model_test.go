@@ -159,9 +159,7 @@ func testEveryLoss(t *testing.T, count, buffer int) {
 		waitFor(t, n.Name()+" is linked with all others", func() bool { return linked(n) == count-1 })
 		store(t, n, "other", "the store works")
 	}
-	seed := rand.Uint64()
-	rnd := rand.New(rand.NewPCG(seed, 0))
-	t.Log("seed", seed)
+	rnd := rand.New(rand.NewPCG(testsize.Seed(t), 0))
 	client := &traveller{t: t, gpos: map[string]string{}, next: map[string]int{}, told: map[string]bool{}, exact: buffer > each}
 	t.Cleanup(func() {
 		if t.Failed() {

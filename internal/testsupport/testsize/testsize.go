@@ -3,6 +3,7 @@ package testsize
 
 import (
 	"cmp"
+	"math/rand/v2"
 	"os"
 	"strconv"
 	"testing"
@@ -34,6 +35,19 @@ func Seeds(t testing.TB) uint64 {
 		t.Fatalf("SEEDS: %v", err)
 	}
 	return seeds
+}
+
+// Seed returns and logs the seed of a randomized test. It reads the variable RAPID_SEED as the library rapid does: the
+// seed is random if that is 0 or not set.
+func Seed(t testing.TB) uint64 {
+	t.Helper()
+	seed, err := strconv.ParseUint(cmp.Or(os.Getenv("RAPID_SEED"), "0"), 0, 64)
+	if err != nil {
+		t.Fatalf("RAPID_SEED: %v", err)
+	}
+	seed = cmp.Or(seed, rand.Uint64())
+	t.Logf("RAPID_SEED=%d", seed)
+	return seed
 }
 
 // Set changes a size, such as the value of a flag, until the end of a test that does not run in parallel.

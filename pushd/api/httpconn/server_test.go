@@ -13,6 +13,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 )
 
 func isSend(path string) bool { return path == "/v1/send" }
@@ -89,9 +91,7 @@ func TestServeAnswersAsNetHTTP(t *testing.T) {
 		fmt.Fprint(w, r.Method, r.URL, r.Host, r.Header, len(b), bytes.Count(b, []byte("x")), err, r.RemoteAddr != "")
 		clear(r.Header)
 	})
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	r := rand.New(rand.NewPCG(seed, 0))
+	r := rand.New(rand.NewPCG(testsize.Seed(t), 0))
 	for range 60 {
 		requests := make([]string, 20)
 		for i := range requests {

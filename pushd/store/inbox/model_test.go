@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/inboxtest"
 )
@@ -23,9 +24,7 @@ type kept struct {
 func TestModel(t *testing.T) {
 	s := inboxtest.NewServer(t)
 	x := inboxtest.Open(t, s, "inbox.timeout", "100ms", "inbox.tries_max", "1000000", "inbox.messages_max", "600")
-	seed := rand.Uint64()
-	t.Logf("seed %d", seed)
-	rnd := rand.New(rand.NewPCG(seed, 1))
+	rnd := rand.New(rand.NewPCG(testsize.Seed(t), 1))
 	users := map[string]*kept{}
 	for i := range 5 {
 		users[fmt.Sprint("user ", i)] = &kept{texts: map[uint64]string{}, maybe: map[string]bool{}}
