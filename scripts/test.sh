@@ -13,7 +13,8 @@
 #   js, kernels  the JavaScript client, and the probes on Debian's stable kernels in an emulator
 #
 # ONLY limits integration and long to some folders or files, and TESTFLAGS adds flags of "go test".
-# If STRICT is set, a skipped test fails the run, unless .ci/skips lists it.
+# If STRICT is set, a skipped test fails the run, unless .ci/skips lists it. A run that fails also appends its
+# summary to the file FAILURES.
 # shellcheck disable=SC2046,SC2086 # Lists of packages and flags are split on purpose.
 # shellcheck disable=SC2030,SC2031 # Stages change their settings only in their own subshells.
 # shellcheck disable=SC2089,SC2090 # The go command reads the quotes in GOFLAGS.
@@ -27,6 +28,7 @@ results=$PWD/bin/test-results-$1.json
 go mod download
 # No test may download a module. With -trimpath, the builds inside tests share compiled packages with "make build".
 GOFLAGS="$(go env GOFLAGS) -trimpath '-toolexec=\"$PWD/scripts/go-tool.sh\"'"
+export RAPID_SEED="${RAPID_SEED:-1}" # a commit passes or fails by its code; "make properties" explores other seeds
 export GOFLAGS GOPROXY=off BIN="$PWD/bin" GORACE=atexit_sleep_ms=0 CGO_ENABLED=0
 go build -o "$work/" ./internal/testsupport/testplan ./internal/testsupport/testreport
 logic_packages=$("$work/testplan" packages logic)
@@ -122,5 +124,7 @@ if [ -n "${STRICT:-}" ]; then
 	done
 fi
 echo "== summary"
-"$work/testreport" $summary "$results" .ci/skips
+"$work/testreport" $summary "$results" .ci/skips >"$work/summary" || touch "$work/failed"
+cat "$work/summary"
+[ ! -e "$work/failed" ] || cat "$work/summary" >>"${FAILURES:-/dev/null}"
 [ ! -e "$work/failed" ]
