@@ -50,7 +50,7 @@ type JWTOptions struct {
 const (
 	askEvery = 5 * time.Minute
 	askAgain = 30 * time.Second
-	askLeast = 5 * time.Second
+	askLeast = 2 * time.Second // with the request, this must fit into the 5 s for which a login waits for its key
 	askWait  = 5 * time.Second // for the answer
 	setMax   = 1 << 20         // bytes of it
 )

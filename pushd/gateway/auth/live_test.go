@@ -220,7 +220,7 @@ func TestKeysOfAURL(t *testing.T) {
 			b.now = time.Now()
 			token := b.issue(t, jwt.SigningMethodES256, key, map[string]any{"kid": kid}, nil)
 			code := codeOf(v.Verify(token, 0))
-			for code == CodeKeys && time.Since(b.now) < 10*time.Second { // as a connection does
+			for code == CodeKeys && time.Since(b.now) < 4*time.Second { // a login gives up after 5 s
 				time.Sleep(200 * time.Millisecond)
 				code = codeOf(v.Verify(token, time.Since(b.now)))
 			}
