@@ -2,6 +2,7 @@ package api
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"hash/fnv"
@@ -120,61 +121,72 @@ func hashesOf(users []pushdapi.Member) []uint64 {
 // addMembers adds a group's members on the other nodes to those on this node.
 func (p *Server) addMembers(r *http.Request, m *pushdapi.Members, here *memberList, n int) {
 	counted, query := int(here.inFleet.Load()), r.URL.Query()
+	query.Del(ownParameter)
+	if p.broker.Router.Rosters.Has(m.Group) && !wantsConnected(r) {
+		query.Set(ownParameter, "1")
+		counted = cmp.Or(counted, len(here.members))
+	}
 	query.Del(countedParameter)
 	if counted > 0 {
 		query.Set(countedParameter, "1")
 	}
-	query.Del(ownParameter)
-	if p.broker.Router.Rosters.Has(m.Group) {
-		query.Set(ownParameter, "1")
-	}
 	r = r.Clone(r.Context())
 	r.URL.RawQuery = query.Encode()
-	page := map[string]int{}
-	for _, u := range m.Members {
-		page[u.User] = u.Connections
-	}
-	all, exact := map[uint64]struct{}{}, true
-	count := func(hashes []uint64, of int) {
-		exact = exact && len(hashes) == of
-		for _, h := range hashes {
-			all[h] = struct{}{}
-		}
-	}
-	elsewhere := 0
+	var others []*roll
 	m.UnansweredNodes = everywhere(p, r, func(o *roll) {
 		if o.Count == 0 {
 			return
 		}
-		if elsewhere == 0 && counted == 0 {
-			count(hashesOf(here.members), len(here.members))
-		}
-		elsewhere += o.Count
-		count(o.Hashes, o.Count)
+		others = append(others, o)
 		m.Connections += o.Connections
-		m.More = m.More || o.More
-		for _, u := range o.Members.Members {
-			page[u.User] += u.Connections
-		}
+		merged := mergeMembers(m.Members, o.Members.Members)
+		m.More = m.More || o.More || len(merged) > n
+		m.Members = merged[:min(n, len(merged))]
 	})
-	if elsewhere == 0 {
-		return
-	}
 	switch {
+	case len(others) == 0:
+		return
+	case !m.More && query.Get("after") == "":
+		m.Count = len(m.Members)
 	case counted > 0:
 		m.Count = counted
-	case exact:
-		m.Count = len(all)
 	default:
-		m.Count += elsewhere
+		m.Count = countMembers(here.members, others)
 	}
 	if len(m.UnansweredNodes) == 0 {
 		here.inFleet.Store(int64(m.Count))
 	}
-	names := slices.Sorted(maps.Keys(page))
-	m.More = m.More || len(names) > n
-	m.Members = m.Members[:0]
-	for _, user := range names[:min(n, len(names))] {
-		m.Members = append(m.Members, pushdapi.Member{User: user, Connections: page[user]})
+}
+
+// mergeMembers joins two lists that are sorted by name. A user who is in both has the connections of both.
+func mergeMembers(a, b []pushdapi.Member) []pushdapi.Member {
+	merged := make([]pushdapi.Member, 0, len(a)+len(b))
+	for len(a) > 0 && len(b) > 0 {
+		switch cmp.Compare(a[0].User, b[0].User) {
+		case -1:
+			merged = append(merged, a[0])
+			a = a[1:]
+		case 1:
+			merged = append(merged, b[0])
+			b = b[1:]
+		default:
+			merged = append(merged, pushdapi.Member{User: a[0].User, Connections: a[0].Connections + b[0].Connections})
+			a, b = a[1:], b[1:]
+		}
 	}
+	return append(append(merged, a...), b...)
+}
+
+// countMembers returns the number of different users on all nodes; see hashesMax.
+func countMembers(here []pushdapi.Member, others []*roll) int {
+	hashes, sum := hashesOf(here), len(here)
+	for _, o := range others {
+		hashes = append(hashes, o.Hashes...)
+		sum += o.Count
+	}
+	if len(hashes) != sum {
+		return sum
+	}
+	slices.Sort(hashes)
+	return len(slices.Compact(hashes))
 }
