@@ -24,6 +24,7 @@ const (
 	answersMax = 8       // of this node at a time; others wait
 	waitingMax = 1024    // beyond, the node is one that does not answer
 	sizeMax    = 4 << 20 // bytes of an answer
+	idleMax    = 16      // inboxes that are kept for each other node
 )
 
 // Asker is one node. Its methods may be called from any goroutine.
@@ -42,8 +43,9 @@ type Asker struct {
 
 type conn struct {
 	*nats.Conn
-	to  keeperapi.Peer
-	tag uint16
+	to   keeperapi.Peer
+	tag  uint16
+	idle chan inbox
 }
 
 // New returns the asker of a node. answer is what the node says by itself; nil is
@@ -187,7 +189,7 @@ func (a *Asker) dial(p keeperapi.Peer) conn {
 		if c.Conn != nil {
 			c.Close()
 		}
-		c = conn{Conn: dialled, to: p}
+		c = conn{Conn: dialled, to: p, idle: make(chan inbox, idleMax)}
 	}
 	c.tag = a.e.Tag()
 	a.conns[p.ID] = c
@@ -213,7 +215,7 @@ func (c conn) ask(ctx context.Context, question string) ([]byte, error) {
 		return nil, nats.ErrConnectionClosed
 	}
 	if c.IsConnected() {
-		return request(ctx, c.Conn, subject(c.to.ID), question, c.tag)
+		return c.request(ctx, question)
 	}
 	changed := c.StatusChanged(nats.CONNECTED, nats.CLOSED)
 	defer c.RemoveStatusListener(changed)
@@ -227,5 +229,5 @@ func (c conn) ask(ctx context.Context, question string) ([]byte, error) {
 			return nil, ctx.Err()
 		}
 	}
-	return request(ctx, c.Conn, subject(c.to.ID), question, c.tag)
+	return c.request(ctx, question)
 }

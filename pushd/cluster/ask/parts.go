@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/nats-io/nats.go"
 )
@@ -35,26 +36,65 @@ func respond(c *nats.Conn, question *nats.Msg, answer []byte) error {
 	return nil
 }
 
+// inbox is a subscription for the answers to one question at a time. It is used again, because all servers are told of
+// each new subscription and of its end, which costs more than the question.
+type inbox struct {
+	*nats.Subscription
+	questions int // so far; the reply subject ends with this number
+}
+
 // request sends a question and joins the parts of its answer. If a part is lost, it waits until ctx ends.
-func request(ctx context.Context, c *nats.Conn, subject, question string, tag uint16) (answer []byte, err error) {
-	parts, err := c.SubscribeSync(nats.NewInbox())
+func (c conn) request(ctx context.Context, question string) ([]byte, error) {
+	in, err := c.takeInbox()
 	if err != nil {
 		return nil, err
 	}
-	defer func() { _ = parts.Unsubscribe() }() // fails only on a closed connection
-	err = c.PublishMsg(&nats.Msg{Subject: subject, Reply: parts.Subject, Header: nats.Header{headerFleet: {strconv.Itoa(int(tag))}}, Data: []byte(question)})
-	for err == nil {
-		var m *nats.Msg
-		if m, err = parts.NextMsgWithContext(ctx); err != nil {
-			break
+	in.questions++
+	reply := strings.TrimSuffix(in.Subject, "*") + strconv.Itoa(in.questions)
+	header := nats.Header{headerFleet: {strconv.Itoa(int(c.tag))}}
+	err = c.PublishMsg(&nats.Msg{Subject: subject(c.to.ID), Reply: reply, Header: header, Data: []byte(question)})
+	var answer []byte
+	if err == nil {
+		answer, err = in.read(ctx, reply)
+	}
+	if err == nil {
+		select {
+		case c.idle <- in:
+			return answer, nil
+		default:
+		}
+	}
+	_ = in.Unsubscribe() // fails only on a closed connection
+	return answer, err
+}
+
+func (c conn) takeInbox() (inbox, error) {
+	select {
+	case in := <-c.idle:
+		return in, nil
+	default:
+		s, err := c.SubscribeSync(nats.NewInbox() + ".*")
+		return inbox{Subscription: s}, err
+	}
+}
+
+// read returns the answer with a reply subject. It skips further answers to earlier questions.
+func (in inbox) read(ctx context.Context, reply string) (answer []byte, err error) {
+	for {
+		m, err := in.NextMsgWithContext(ctx)
+		if err != nil {
+			return nil, err
+		}
+		if m.Subject != reply {
+			continue
 		}
 		size, _ := strconv.Atoi(m.Header.Get(headerSize))
 		if size == 0 {
 			return m.Data, nil
 		}
-		if answer = append(answer, m.Data...); len(answer) >= min(size, sizeMax) {
+		answer = append(answer, m.Data...)
+		if len(answer) >= min(size, sizeMax) {
 			return answer, nil
 		}
 	}
-	return nil, err
 }
