@@ -1,5 +1,8 @@
 // Package tomltext decodes TOML within limits. The library stores the full name of every key, so its memory grows
 // with the square of the depth, and with the length of a table's name times the number of its keys.
+//
+// A limit on the size cannot replace these limits, because 32 KB of nested tables take 700 MB. Nor can go-toml replace
+// the library: it refuses files that nodes have accepted, such as one with auth.mode before an [auth] table.
 package tomltext
 
 import (

@@ -33,6 +33,7 @@ func TestLimits(t *testing.T) {
 	f("["+repeat("a.", 10)+"a]\n"+repeat("a.", 10)+"a = 1", false)
 	f("["+repeat("a", 100_000)+"]\n"+keys(1000), false)
 	f(repeat("a", 100_000)+" = ["+repeat("{},", 1000)+"]", false)
+	f("auth.mode = 'jwt'\n[auth]\njwt.issuer = 'a'", true) // invalid by the specification, but in use
 	f("[node.gw-1]\n"+keys(10_000), true)
 	f("a = ["+repeat("{b.c = [1.5, 2.5], d = 1},\n", 100)+"]", true)
 	for _, quoted := range []string{`"\"%s"`, `'%s\'`, "\"\"\"\n\"%s\"\"\"\"", `'''%s'''''`, `"" # "%s`} {
