@@ -105,7 +105,7 @@ func (m *message) withEarlier(r Result) Result {
 	r.Stored += earlier.Stored
 	if m.again {
 		uncounted := max(0, r.Dropped["duplicate"]-earlier.Delivered-earlier.Kept-earlier.Stored)
-		if r.Seq != 0 || earlier.Stored > 0 {
+		if m.store {
 			r.Stored += uncounted
 		} else {
 			r.Delivered += uncounted

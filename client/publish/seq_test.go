@@ -4,6 +4,7 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
+	"sync/atomic"
 	"testing"
 )
 
@@ -19,9 +20,23 @@ func TestResultHasTheSeqOfAStoredMessage(t *testing.T) {
 }
 
 func TestRetryOfAStoredMessageCountsAsStored(t *testing.T) {
-	if r := (&message{again: true}).withEarlier(Result{Seq: 7, Dropped: map[string]int{"duplicate": 1}}); r.Stored != 1 || r.Delivered != 0 || r.Dropped != nil {
-		t.Errorf("%+v", r)
+	f := func(response string, want int, users ...string) {
+		t.Helper()
+		var attempts atomic.Int32
+		node := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+			if attempts.Add(1) > 1 { // the first response is lost
+				io.WriteString(w, `{"line":1,`+response+"}\n")
+			}
+		}))
+		defer node.Close()
+		r, err := New([]string{node.URL}, Options{}).Send(t.Context(), Message{Users: users, Class: "stored"})
+		if err != nil || r.Stored != want || r.Delivered != 0 || r.Dropped != nil {
+			t.Errorf("%s: %+v, %v", response, r, err)
+		}
 	}
+	f(`"seq":7,"dropped":{"duplicate":1}`, 1, "a")
+	f(`"dropped":{"duplicate":3}`, 3, "a", "b", "c")
+	f(`"stored":2,"dropped":{"duplicate":1}`, 3, "a", "b", "c")
 }
 
 func TestMessageThatWasNotStoredIsAnError(t *testing.T) {

@@ -280,7 +280,7 @@ async function withTimeout(ms: number, work: (signal: AbortSignal) => Promise<vo
  * Adds the recipients that earlier attempts have served. A retry reports them as duplicates, but only one for each user or
  * group, so that number counts only as far as no earlier result has arrived.
  */
-function withEarlier({ delivered = 0, dropped = {}, ...rest }: Partial<Result>, { again, earlier }: Waiting): Result {
+function withEarlier({ delivered = 0, dropped = {}, ...rest }: Partial<Result>, { again, earlier, store }: Waiting): Result {
   const { duplicate = 0, ...others } = dropped;
   const result: Result = { delivered, ...rest };
   const add = (field: "delivered" | "absent" | "kept" | "stored", n: number): void => {
@@ -291,7 +291,7 @@ function withEarlier({ delivered = 0, dropped = {}, ...rest }: Partial<Result>, 
   add("absent", kept);
   add("kept", kept);
   add("stored", stored);
-  if (again) add(result.seq ?? stored ? "stored" : "delivered", duplicate - served - kept - stored);
+  if (again) add(store ? "stored" : "delivered", duplicate - served - kept - stored);
   const left = again ? others : dropped;
   return Object.keys(left).length ? { ...result, dropped: left } : result;
 }

@@ -107,6 +107,16 @@ test("a stored message that was not stored is an error with the counts", async (
   assert.equal((await send('"dropped":{"duplicate":1}', true)).notStored, undefined);
 });
 
+test("a stored message to several users is stored although its first response was lost", async () => {
+  const f = async (response: string): Promise<void> => {
+    let attempts = 0;
+    const fetch = (): Promise<Response> => attempts++ ? Promise.resolve(new Response(`{"line":1,${response}}\n`)) : Promise.reject(new Error("reset"));
+    assert.deepEqual(await publisher("http://node", { fetch }).send({ users: ["a", "b", "c"], class: "stored", data: 1 }), { delivered: 0, stored: 3 });
+  };
+  await f('"dropped":{"duplicate":3}');
+  await f('"stored":2,"dropped":{"duplicate":1}');
+});
+
 test("sequential sends share their connections", needsNode, async t => {
   const node = await Pushd.start(t);
   const [host, port] = node.private.split(":");
