@@ -1,6 +1,7 @@
 package fleet
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,13 +21,16 @@ type backupFile struct {
 	ConfigOmitted bool                       `json:"config_omitted,omitempty"` // items were set, and there was no passphrase
 }
 
-// readPassphrase also returns the passphrase without decoding, as release 0.3.0 used it.
+// readPassphrase also returns the passphrase without decoding, as release 0.3.0 used it, even with an error.
 func readPassphrase(c *cli.Context) (passphrase, raw string, err error) {
 	text, err := textfile.ReadRaw(c.String("passphrase-file"))
-	if err != nil {
-		return "", "", fmt.Errorf("--passphrase-file: %w", err)
+	if err == nil {
+		passphrase, err = textfile.Passphrase(text)
 	}
-	return strings.TrimSpace(string(textfile.DecodeSecret(text))), strings.TrimSpace(string(text)), nil
+	if err != nil {
+		err = fmt.Errorf("--passphrase-file: %w", err)
+	}
+	return passphrase, strings.TrimSpace(string(text)), err
 }
 
 // addConfig adds the encrypted documents to a backup, or warns that they are missing.
@@ -60,18 +64,18 @@ func (b *backupFile) uploadConfig(f *app.Fleet, c *cli.Context) error {
 		return nil
 	}
 	passphrase, raw, err := readPassphrase(c)
-	if err != nil {
-		return err
-	}
-	documents, err := configitem.Open(b.Config, passphrase)
-	if err != nil {
+	documents, wrong := configitem.Open(b.Config, passphrase)
+	if wrong != nil {
 		// The passphrase reached the keepers as JSON, which replaces each byte that is not UTF-8.
-		documents, err = configitem.Open(b.Config, string([]rune(raw)))
+		documents, wrong = configitem.Open(b.Config, string([]rune(raw)))
+	}
+	if wrong != nil {
+		return cmp.Or(err, wrong)
 	}
 	for _, d := range documents {
-		if err == nil {
-			_, err = f.PutDocument(c.Context, keeperapi.DocumentRequest{Document: d})
+		if _, err := f.PutDocument(c.Context, keeperapi.DocumentRequest{Document: d}); err != nil {
+			return err
 		}
 	}
-	return err
+	return nil
 }

@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
-	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/security/identity"
 	"github.com/pushfleet/pushfleet/internal/system/durable"
@@ -27,7 +26,10 @@ func readPassphrase(file string) (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("cannot read the passphrase: %w: give --passphrase-file FILE; for the first backup of an upgraded host, run pushctl init there to create a passphrase", err)
 	}
-	passphrase := strings.TrimSpace(string(textfile.DecodeSecret(text)))
+	passphrase, err := textfile.Passphrase(text)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", file, err)
+	}
 	if len(passphrase) < passphraseMin {
 		return "", fmt.Errorf("the passphrase in %s is too short: use at least %d bytes", file, passphraseMin)
 	}

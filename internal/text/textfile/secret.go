@@ -35,6 +35,18 @@ func isText(data []byte) bool {
 	return utf8.Valid(data) && !bytes.ContainsFunc(data, func(r rune) bool { return unicode.IsControl(r) && !unicode.IsSpace(r) && r != '\x1a' })
 }
 
+// isWideText reports whether data has far more zero bytes than a random secret.
+func isWideText(data []byte) bool { return bytes.Count(data, []byte{0}) >= max(1, len(data)/4) }
+
+// Passphrase returns the content of a passphrase file without the white space around it.
+func Passphrase(data []byte) (string, error) {
+	data = DecodeSecret(data)
+	if isWideText(data) {
+		return "", errors.New("the passphrase is UTF-32, or UTF-16 that is damaged or lacks a byte order mark: save its text as UTF-8")
+	}
+	return string(bytes.TrimSpace(data)), nil
+}
+
 // ErrAmbiguous is wrapped if a file is usable as a secret, but probably not as its author meant it.
 var ErrAmbiguous = errors.New("save one secret on one line as UTF-8; to use two secrets or these exact bytes, use a JSON Web Key Set with keys of type oct")
 
@@ -56,7 +68,7 @@ func SharedSecret(data []byte) ([]byte, error) {
 		return nil, errors.New("the file contains PEM data, not a shared secret: use the setting for public keys")
 	case publicKey.Match(line) || notDER == nil:
 		return nil, errors.New("the file contains a key set or a public key, not a shared secret: use token_keys or --auth-jwt-keys")
-	case bytes.Count(data, []byte{0}) >= max(1, len(data)/4):
+	case isWideText(data):
 		return nil, fmt.Errorf("the secret is UTF-32, or UTF-16 that is damaged or lacks a byte order mark: %w", ErrAmbiguous)
 	case !isText(data):
 	case bytes.ContainsAny(line, "\r\n") && (!wrappedBase64.Match(line) || hexLine.Match(line)):

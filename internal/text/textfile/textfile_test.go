@@ -70,3 +70,16 @@ func FuzzDecode(f *testing.F) {
 		}
 	})
 }
+
+func TestPassphraseInAnAmbiguousEncodingIsRefused(t *testing.T) {
+	f := func(data, want string) {
+		t.Helper()
+		if got, err := Passphrase([]byte(data)); got != want || (err != nil) != (want == "") {
+			t.Errorf("%q: got %q, %v", data, got, err)
+		}
+	}
+	f("word\r\n", "word")
+	f("\xff\xfew\x00o\x00r\x00d\x00", "word")
+	f("\x80\x81\x00\x82\x83\x84\x85\x86\x87", "\x80\x81\x00\x82\x83\x84\x85\x86\x87")
+	f("w\x00o\x00r\x00d\x00", "")
+}
