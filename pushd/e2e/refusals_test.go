@@ -135,43 +135,56 @@ func TestEveryClientReturnsAfterAPassingRefusal(t *testing.T) {
 	site := httptest.NewServer(files)
 	t.Cleanup(site.Close)
 
-	type route struct{ code, name, origin string }
-	secure, relent := refuseHandshakes(t, site.URL)
-	routes := []route{{"tls_busy", "direct", "https://" + secure}} // a proxy makes the handshakes itself
-	refusers := map[string]*refuser{}
-	for _, code := range []string{"busy", "max_conns", "address", "app_full", "sessions", "keys"} {
+	codes := []string{"busy", "max_conns", "address", "app_full", "sessions", "keys"}
+	refusers, origins := map[string]*refuser{}, map[string]map[string]string{}
+	for _, code := range codes {
 		r := startRefuser(t, code, site.URL)
 		refusers[code] = r
-		routes = append(routes, route{code, "direct", "http://" + r.Addr},
-			route{code, "haproxy", "http://" + defaultProxy(defaultHAProxy).forward(t, r.Addr)},
-			route{code, "nginx", "http://" + defaultProxy(defaultNginx).forward(t, r.Addr)})
-	}
-	clients := map[string]*driver{} // their pages, by name
-	for variable, program := range map[string]string{"CHROMIUM": "chromium", "FIREFOX": "firefox-esr"} {
-		page := drive(t, []string{variable + "=" + tool(t, program)}, tool(t, "node"), "browser.mjs", site.URL+"/refusals.html")
-		for _, route := range routes {
-			for _, transport := range []string{"ws", "sse", "stream", "poll"} {
-				name := strings.Join([]string{program, route.code, route.name, transport}, "-")
-				login := "token=shop:" + name
-				switch route.code {
-				case "tls_busy":
-					login = "user=" + name
-				case "sessions":
-					login = "token=shop:first"
-				}
-				page.do(map[string]any{"run": fmt.Sprintf("visit(%q, %q, %q, %q)", name, transport, route.origin+"/connect?"+login, route.code)})
-				clients[name] = page
-			}
+		origins[code] = map[string]string{
+			"direct":  "http://" + r.Addr,
+			"haproxy": "http://" + defaultProxy(defaultHAProxy).forward(t, r.Addr),
+			"nginx":   "http://" + defaultProxy(defaultNginx).forward(t, r.Addr),
 		}
 	}
-
-	for name, page := range clients {
-		page.next(name, "refused")
+	pages := map[string]*driver{}
+	for variable, program := range map[string]string{"CHROMIUM": "chromium", "FIREFOX": "firefox-esr"} {
+		pages[program] = drive(t, []string{variable + "=" + tool(t, program)}, tool(t, "node"), "browser.mjs", site.URL+"/refusals.html")
 	}
+	clients := map[string]*driver{} // their pages, by name
+	// refuse connects a client of each browser and transport on each route, and waits until all have been refused.
+	// Firefox opens the WebSockets to one IP address one after the other, so refused ones can starve all others.
+	// Only one kind of refusal is therefore in force at a time.
+	refuse := func(code string, origins map[string]string) {
+		var names []string
+		for program, page := range pages {
+			for route, origin := range origins {
+				for _, transport := range []string{"ws", "sse", "stream", "poll"} {
+					name := strings.Join([]string{program, code, route, transport}, "-")
+					login := "token=shop:" + name
+					switch code {
+					case "tls_busy":
+						login = "user=" + name
+					case "sessions":
+						login = "token=shop:first"
+					}
+					page.do(map[string]any{"run": fmt.Sprintf("visit(%q, %q, %q, %q)", name, transport, origin+"/connect?"+login, code)})
+					clients[name] = page
+					names = append(names, name)
+				}
+			}
+		}
+		for _, name := range names {
+			clients[name].next(name, "refused")
+		}
+	}
+	for _, code := range codes {
+		refuse(code, origins[code])
+		refusers[code].relent()
+	}
+	secure, relent := refuseHandshakes(t, site.URL)
+	refuse("tls_busy", map[string]string{"direct": "https://" + secure}) // a proxy makes the handshakes itself
 	relent()
-	for _, r := range refusers {
-		r.relent()
-	}
+
 	for name, page := range clients {
 		page.next(name, "open")
 	}
