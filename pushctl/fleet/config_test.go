@@ -3,6 +3,8 @@
 package fleet
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -26,6 +28,8 @@ func TestConfigCommands(t *testing.T) {
 		}
 		return path
 	}
+	backEnd := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})) // a failing one would stop a rollout
+	t.Cleanup(backEnd.Close)
 	var n *testnode.Node
 	startNode := func() {
 		n = testnode.Start(t, testnode.Embedded)
@@ -47,7 +51,7 @@ func TestConfigCommands(t *testing.T) {
 		return out.String()
 	}
 	startNode()
-	webhook := "url = 'http://" + n.PrivateAddr() + "/hook'\nsecrets = ['" + secret + "']\n"
+	webhook := "url = '" + backEnd.URL + "/hook'\nsecrets = ['" + secret + "']\n"
 	first, second := file("first", "[shop]\n"+webhook), file("second", "[chat]\n[shop]\n"+strings.Replace(webhook, "ZWY=", "ZWU=", 1))
 	f("config rollback apps", app.ExitFailed, "nothing to roll back")
 	f("config set app "+first, app.ExitUsage, "use one of certificates")
