@@ -181,10 +181,10 @@ func refusalHint(e *keeperapi.Error, need keeperapi.Role) string {
 	case keeperapi.CodeToken:
 		return "  give a token      pushctl --token-file FILE …   or   PUSHCTL_TOKEN=…\n" +
 			"  create a token    as an admin: pushctl keeper tokens add NAME --role " + string(need) + "\n" +
-			"  without a token   on the keeper's machine: sudo pushctl …"
+			"  without a token   on the keeper's machine, without --keeper: sudo pushctl …"
 	case keeperapi.CodeRole:
 		return "  create a token    as an admin: pushctl keeper tokens add NAME --role " + string(need) + "\n" +
-			"  without a token   on the keeper's machine: sudo pushctl …"
+			"  without a token   on the keeper's machine, without --keeper: sudo pushctl …"
 	case keeperapi.CodeUnknownKnob:
 		return "  list knobs        pushctl knob list"
 	case keeperapi.CodeSyntax, keeperapi.CodeRange:
