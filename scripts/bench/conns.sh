@@ -2,6 +2,7 @@
 # scripts/bench/conns.sh N: one node with N WebSockets from this machine, which then get
 # 1000 messages per second for FOR (30s). Beyond the descriptor limit the node
 # gives each loop a file table of its own. Reports go to bin/. PING_SECONDS changes the heartbeat interval.
+# It opens at most 10,000 connections a second (RAMP), and needs the commands unshare and ip.
 #
 # With TLS=on they are wss://. A storm, as after a restart, with 200 clients beside it
 # who are connected already and get 500 messages a second:

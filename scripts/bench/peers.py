@@ -1,6 +1,11 @@
 #!/usr/bin/env python3
 """Measures pushd beside mosquitto, nginx, nats-server, Bun and a bare server, in a network
-namespace of its own. Prints a table in Markdown, and exits with 1 if a message is lost.
+namespace of its own. Prints a table in Markdown, and exits with 1 if a message is lost or repeated.
+
+Each round measures the servers one after the other, in a different order. CPU time covers all of a server's threads
+and processes. nginx has one worker and checks no API token, and mosquitto uses QoS 0. Latencies include the delays of
+this load generator, which the bare server ("floor") shows. In a fleet, a message crosses 1.33 links on average.
+A server that is not installed is skipped. The script needs OpenSSL.
 
   make bench-peers
   make bench-peers PEERS='--rows post,tls --rounds 7 --other /tmp/old/pushd'

@@ -95,6 +95,9 @@ func realCapacity(b *testing.B, w workload, limit capacity.Limit, load float64) 
 	return met
 }
 
+// BenchmarkCapacity compares the prediction of "pushctl tee capacity" with a real node under an independent generator,
+// for each planted limit. It mirrors all users, and requires a p99 below 250 ms for 8 s. Under so small a CPU quota,
+// one garbage collection can fail a step, so results vary by a quarter.
 func BenchmarkCapacity(b *testing.B) {
 	type row struct {
 		text string

@@ -63,6 +63,7 @@ func settledHeap() uint64 {
 
 // BenchmarkScale has 4,000 clients read 5 messages each, and surveys one page. The store has 5 messages per user,
 // in 5 rounds over all users, so each client's messages are spread over the whole store.
+// With the cache of reads removed, it takes over ten times the CPU time.
 func BenchmarkScale(b *testing.B) {
 	for _, stored := range []int{50_000, 500_000, 5_000_000} {
 		b.Run(fmt.Sprint(stored), func(b *testing.B) {
@@ -87,6 +88,7 @@ func BenchmarkScale(b *testing.B) {
 
 // BenchmarkLimitedStorm has 400 clients read from the largest store of BenchmarkScale, under a memory limit that lets
 // the heap grow by 512 MiB. It needs a store of its own, because the blocks of an earlier storm can stay loaded.
+// With the guard on the heap removed, it takes twice the heap.
 func BenchmarkLimitedStorm(b *testing.B) {
 	const stored, clients = 5_000_000, 400
 	x := openBench(b, b.TempDir())
