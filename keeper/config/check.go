@@ -1,8 +1,6 @@
 package config
 
 import (
-	"crypto/x509"
-	"fmt"
 	"slices"
 	"time"
 
@@ -79,9 +77,7 @@ func (c *Config) raftTLS() bool {
 
 func (c *Config) checkTLS(add settings.Adder, readFile func(string) ([]byte, error)) {
 	if c.APITLS != (APITLS{}) {
-		if err := settings.CheckPair(c.APITLS.Cert, c.APITLS.Key, readFile); err != nil {
-			add("api.tls_cert", "%s", err)
-		}
+		settings.CheckPair(add, "api.tls_cert", c.APITLS.Cert, c.APITLS.Key, readFile)
 	}
 	switch {
 	case !c.raftTLS():
@@ -96,9 +92,7 @@ func (c *Config) checkTLS(add settings.Adder, readFile func(string) ([]byte, err
 			add("raft.tls_ca", "%s", err)
 		}
 	}
-	if err := settings.CheckPair(c.RaftTLS.Cert, c.RaftTLS.Key, readFile); err != nil {
-		add("raft.tls_cert", "%s", err)
-	}
+	settings.CheckPair(add, "raft.tls_cert", c.RaftTLS.Cert, c.RaftTLS.Key, readFile)
 }
 
 func checkCA(file string, readFile func(string) ([]byte, error)) error {
@@ -106,10 +100,8 @@ func checkCA(file string, readFile func(string) ([]byte, error)) error {
 	if err != nil {
 		return err
 	}
-	if !x509.NewCertPool().AppendCertsFromPEM(tlsfile.Tidy(pem)) {
-		return fmt.Errorf("%s contains no certificate: provide a PEM file", file)
-	}
-	return nil
+	_, err = tlsfile.Roots(file, pem)
+	return err
 }
 
 func (c *Config) checkCluster(add settings.Adder) {

@@ -157,6 +157,9 @@ func ReadKey(file string) (jwt.SigningMethod, any, error) {
 		block, _ = pem.Decode(rest)
 	}
 	if block == nil {
+		if err := tlsfile.Damage(data); err != nil {
+			return nil, nil, fmt.Errorf("key: %s %w", file, err)
+		}
 		secret, err := textfile.SharedSecret(data)
 		if err != nil {
 			return nil, nil, fmt.Errorf("key: %s: %w", file, err)

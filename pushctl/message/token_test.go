@@ -2,9 +2,12 @@ package message
 
 import (
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/security/pki"
+	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 )
 
@@ -22,6 +25,23 @@ func TestTokenRefusesReservedNames(t *testing.T) {
 		said, refused := token(2, append(args, "--key", os.DevNull)...)
 		if !refused || !strings.Contains(said, "reserved name") {
 			t.Errorf("%q: got %q, want a usage error about the name", args, said)
+		}
+	}
+}
+
+func TestKeyAsWindowsSavesIt(t *testing.T) {
+	key, err := pki.NewKey()
+	if err != nil {
+		t.Fatal(err)
+	}
+	file := filepath.Join(t.TempDir(), "key")
+	for name, saved := range tlstest.AsWindowsSaves([]byte(key)) {
+		if err := os.WriteFile(file, saved.Content, 0o600); err != nil {
+			t.Fatal(err)
+		}
+		method, _, err := ReadKey(file)
+		if saved.Cause == "" && (err != nil || method.Alg() != "ES256") || saved.Cause != "" && (err == nil || !strings.Contains(err.Error(), saved.Cause)) {
+			t.Errorf("%s: got %v and %v, want the error %q", name, method, err, saved.Cause)
 		}
 	}
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/netip"
 	"strconv"
+	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
 )
@@ -30,8 +31,19 @@ func CheckHostPort(add Adder, key, text string) {
 	}
 }
 
-// CheckPair tells what is wrong with a certificate and its key, PEM files both.
-func CheckPair(cert, key string, readFile func(string) ([]byte, error)) error {
+// CheckPair adds what is wrong with the PEM files of a certificate and its key. setting is the certificate's setting.
+// That of the key has the same name, but ends with "key" in place of "cert".
+func CheckPair(add Adder, setting, cert, key string, readFile func(string) ([]byte, error)) {
+	err := readPair(cert, key, readFile)
+	if errors.Is(err, tlsfile.ErrKeyFile) {
+		setting = strings.TrimSuffix(setting, "cert") + "key"
+	}
+	if err != nil {
+		add(setting, "%s", err)
+	}
+}
+
+func readPair(cert, key string, readFile func(string) ([]byte, error)) error {
 	if cert == "" || key == "" {
 		return errors.New("a certificate needs its private key: provide both files")
 	}
@@ -41,7 +53,7 @@ func CheckPair(cert, key string, readFile func(string) ([]byte, error)) error {
 	}
 	k, err := readFile(key)
 	if err != nil {
-		return fmt.Errorf("key: %w", err)
+		return fmt.Errorf("%w: %w", tlsfile.ErrKeyFile, err)
 	}
 	_, err = tlsfile.ParsePair(tlsfile.Pair{Cert: cert, Key: key}, c, k)
 	return err

@@ -27,6 +27,20 @@ func Tidy(text []byte) []byte {
 
 const blockStart = "-----BEGIN "
 
+// Damage returns why a file with PEM data cannot be read whole, such as a wrong encoding. It returns nil for a sound
+// file, and for one without PEM data. Its error follows the name of the file in a sentence.
+func Damage(text []byte) error {
+	narrow := bytes.ReplaceAll(text, []byte{0}, nil) // ASCII in UTF-16 or UTF-32
+	if !bytes.Contains(narrow, []byte(blockStart)) {
+		return nil
+	}
+	_, err := blocks(text)
+	return err
+}
+
+// ErrKeyFile is wrapped by the errors of ParsePair that concern only the file of the key.
+var ErrKeyFile = errors.New("key file")
+
 // blocks decodes all PEM blocks of a file, and fails if one is damaged.
 func blocks(text []byte) (all []*pem.Block, err error) {
 	text, err = textfile.Decode(text)
@@ -50,7 +64,7 @@ func ParsePair(p Pair, certText, keyText []byte) (tls.Certificate, error) {
 		return tls.Certificate{}, fmt.Errorf("certificate file %s %w", p.Cert, err)
 	}
 	if err := checkKey(keyText); err != nil {
-		return tls.Certificate{}, fmt.Errorf("key file %s %w", p.Key, err)
+		return tls.Certificate{}, fmt.Errorf("%w %s %w", ErrKeyFile, p.Key, err)
 	}
 	var first error
 	for i, leaf := range chain {

@@ -150,3 +150,13 @@ func TestMissingIntermediate(t *testing.T) {
 	alone[0].Leaf.Extensions = []pkix.Extension{{Id: []int{1, 3, 6, 1, 4, 1, 11129, 2, 4, 2}}}
 	f(nil, alone, true)
 }
+
+func TestCAAsWindowsSavesIt(t *testing.T) {
+	root, _, _, _ := chain(t)
+	for name, saved := range tlstest.AsWindowsSaves([]byte(root)) {
+		_, err := tlsfile.Roots("ca.pem", saved.Content)
+		if (err == nil) != (saved.Cause == "") || err != nil && !strings.Contains(err.Error(), saved.Cause) {
+			t.Errorf("%s: got %v, want %q", name, err, saved.Cause)
+		}
+	}
+}

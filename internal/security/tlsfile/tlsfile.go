@@ -5,6 +5,7 @@
 package tlsfile
 
 import (
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -162,7 +163,7 @@ func pool(file string) (*x509.CertPool, []byte, error) {
 func Roots(file string, pem []byte) (*x509.CertPool, error) {
 	roots := x509.NewCertPool()
 	if !roots.AppendCertsFromPEM(Tidy(pem)) {
-		return nil, fmt.Errorf("CA: %s contains no certificate: provide a PEM file", file)
+		return nil, fmt.Errorf("CA: %s %w", file, cmp.Or(Damage(pem), errors.New("contains no certificate: provide a PEM file")))
 	}
 	return roots, nil
 }

@@ -102,9 +102,7 @@ func (c *Config) checkAPI(add settings.Adder, ports *settings.Ports, readFile fu
 	}
 	settings.CheckHostPort(add, "api.advertise", a.Advertise)
 	if a.Cert != "" || a.Key != "" {
-		if err := settings.CheckPair(a.Cert, a.Key, readFile); err != nil {
-			add("api.tls_cert", "%s", err)
-		}
+		settings.CheckPair(add, "api.tls_cert", a.Cert, a.Key, readFile)
 	}
 	c.checkTokens(add, readFile)
 }

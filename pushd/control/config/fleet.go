@@ -166,8 +166,6 @@ func (f *Fleet) checkNATSLogin(add settings.Adder, readFile func(string) ([]byte
 		}
 	}
 	if f.NATSCert != "" || f.NATSKey != "" {
-		if err := settings.CheckPair(f.NATSCert, f.NATSKey, readFile); err != nil {
-			add("nats_tls_cert", "%s", err)
-		}
+		settings.CheckPair(add, "nats_tls_cert", f.NATSCert, f.NATSKey, readFile)
 	}
 }

@@ -2,7 +2,6 @@ package config
 
 import (
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
 	"fmt"
 	"net"
@@ -96,13 +95,13 @@ func (c *Config) readKeeperFiles(readFile func(string) ([]byte, error)) (keepera
 		}
 	}
 	if c.Keeper.CA != "" {
-		b, err := textfile.ReadWith(readFile, c.Keeper.CA)
+		b, err := readFile(c.Keeper.CA)
 		if err != nil {
 			return o, fmt.Errorf("keeper_ca: %w", err)
 		}
-		roots := x509.NewCertPool()
-		if !roots.AppendCertsFromPEM(tlsfile.Tidy(b)) {
-			return o, fmt.Errorf("keeper_ca: no PEM certificate in %s", c.Keeper.CA)
+		roots, err := tlsfile.Roots(c.Keeper.CA, b)
+		if err != nil {
+			return o, fmt.Errorf("keeper_ca: %w", err)
 		}
 		o.TLS = &tls.Config{RootCAs: roots, MinVersion: tls.VersionTLS12}
 	}

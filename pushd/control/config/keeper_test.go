@@ -96,7 +96,7 @@ func TestKeeperProblems(t *testing.T) {
 	f("--keeper 10.0.0.1 --keeper-token-file /none", "keeper_token_file: open /none")
 	f("--keeper 10.0.0.1 --keeper-token-file /empty", "must contain exactly one token", "pushctl keeper tokens add")
 	f("--keeper 10.0.0.1 --keeper-token-file /two", "must contain exactly one token")
-	f("--keeper 10.0.0.1 --keeper-ca /pem", "no PEM certificate in /pem", "flag --keeper-ca")
+	f("--keeper 10.0.0.1 --keeper-ca /pem", "/pem contains no certificate", "flag --keeper-ca")
 	f("--keeper-token-file /two", "add --keeper HOST:PORT")
 	f("--keeper off --keeper-ca /pem", "or remove the setting")
 	f("--keeper-api 0.0.0.0:7410", "has no TLS", "run a separate keeper")

@@ -60,9 +60,7 @@ func (c *Config) checkTLS(add settings.Adder, readFile func(string) ([]byte, err
 		return
 	}
 	for _, p := range t.Pairs() {
-		if err := settings.CheckPair(p.Cert, p.Key, readFile); err != nil {
-			add("tls.cert", "%s", err)
-		}
+		settings.CheckPair(add, "tls.cert", p.Cert, p.Key, readFile)
 	}
 	if t.ClientCA != "" && c.Auth == AuthNone {
 		add("tls.client_ca", "client certificates are not checked while auth is none: set --auth cert, or jwt for both tokens and certificates")
