@@ -384,6 +384,7 @@ func (m *Member) Status() keeperapi.Status {
 	m.trust.DescribeHosts(&out)
 	if m.Leads() {
 		out.ACME = m.acme.Status()
+		out.TooOld = m.nodes.TooOld()
 	}
 	for _, o := range m.store.Members() {
 		one := keeperapi.Member{ID: o.ID, Address: o.Address, Voter: o.Voter, Leader: o.Leader, Known: o.Health.Known,

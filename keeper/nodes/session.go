@@ -99,6 +99,7 @@ func (s *session) admit(ctx context.Context, in *bufio.Reader, h *keeperapi.Hell
 	s.join.LeaseMS, s.join.Definition = t.Lease.Milliseconds(), nil
 	s.labels = labelled(h.Labels)
 	s.heard = time.Now()
+	s.all.tooOld.note(&s.join)
 	if no := s.barred(); no != nil {
 		return no
 	}

@@ -88,6 +88,7 @@ type Sessions struct {
 	peers  Peers
 	uses   uses
 	trials trials
+	tooOld tooOld
 	// recording is held from reading the record of the stores until its successor is committed.
 	recording sync.Mutex
 	// informed has the names of the tokens with which nodes got the fleet's secret.
@@ -108,7 +109,7 @@ func New(cfg Config) *Sessions {
 	if cfg.Timing == (Timing{}) {
 		cfg.Timing = DefaultTiming()
 	}
-	return &Sessions{cfg: cfg, sessions: map[string]*session{}, waiters: map[*waiter]struct{}{},
+	return &Sessions{cfg: cfg, sessions: map[string]*session{}, waiters: map[*waiter]struct{}{}, tooOld: tooOld{nodes: map[string]oldHello{}},
 		turns: make(chan struct{}, 2*runtime.GOMAXPROCS(0)), news: make(chan struct{}, 1), broke: make(chan broken, brokeMax)}
 }
 

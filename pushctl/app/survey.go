@@ -16,6 +16,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/diagnosis/health"
+	"github.com/pushfleet/pushfleet/internal/system/build"
 )
 
 // Survey asks the keepers and nodes of a fleet for their state, as often as needed. Unlike other
@@ -334,6 +335,9 @@ func (s *Survey) askNodes(ctx context.Context, known []keeperapi.NodeInfo, here 
 			if k.DeadForMS == 0 {
 				n.ExhaustedQuota = k.Load[pushdapi.LoadExhaustedQuota]
 			}
+			if k.Connected && n.Stats == nil { // the other nodes refuse its links, even if the keepers accept it
+				n.TooOld = cmp.Or(n.TooOld, build.Check("the node "+k.ID, k.Version))
+			}
 			if k.DeadForMS > 0 && !strings.Contains(k.Address, "://") {
 				n.Err = "the keepers have lost contact with the node"
 			}
@@ -368,6 +372,9 @@ func (o *Options) AskNode(ctx context.Context, c *pushdapi.Client) health.Node {
 	n.Err, n.Alive = Cause(err), refused && refusal.Status < http.StatusInternalServerError || errors.Is(err, os.ErrPermission) || isTLS(err)
 	if refused && refusal.Status == http.StatusUnauthorized && !c.SendsToken() {
 		n.Err = "no token was given; pass one with --token-file or PUSHCTL_TOKEN (the read role is enough)"
+	}
+	if errors.Is(err, build.ErrTooOld) {
+		n.TooOld = err
 	}
 	if errors.Is(err, errNoAPI) {
 		n.Err, n.Alive = errNoAPI.Error(), true

@@ -204,6 +204,12 @@ type NodeInfo struct {
 	HostState HostState `json:"host_state,omitempty"`
 }
 
+// OldNode is a node whose release cannot run in this fleet.
+type OldNode struct {
+	ID      string `json:"id"`
+	Version string `json:"version"`
+}
+
 // StoppedNode is one that took its leave.
 type StoppedNode struct {
 	ID      string `json:"id"`
@@ -287,6 +293,9 @@ type Status struct {
 	HostProblems
 
 	UnknownVariables []string `json:"unknown_variables,omitempty"` // begin with KEEPER_, but are not settings; at most 32
+
+	// TooOld has the nodes that this keeper has recently refused as the leader because of their release, by name.
+	TooOld []OldNode `json:"nodes_too_old,omitempty"`
 
 	// Hosts counts the hosts of a fleet from pushctl init, without shadows. Only the leader knows Spares, which are the
 	// spare hosts that could take over now.

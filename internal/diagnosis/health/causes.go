@@ -25,7 +25,7 @@ func causals() []causal {
 	keepers := []string{"keeper_down", problemKeeperLost, "knob_drift"}
 	webhooks := []string{"webhooks_lost", "commands_refused"}
 	return []causal{
-		{"second_fleet", links}, {"node_down", host}, {"node_missing", host}, {"all_drained", logins}, {"crash_loop", host},
+		{"second_fleet", links}, {"node_too_old", host}, {"node_down", host}, {"node_missing", host}, {"all_drained", logins}, {"crash_loop", host},
 		{pushdapi.ProblemNameTaken, node}, {pushdapi.ProblemConfigMissing, node}, {pushdapi.ProblemCannotJoin, node}, {pushdapi.ProblemIsolated, host},
 		{"cpu_throttled", host}, {"memory_low", node}, {"descriptors_low", node}, {"connections_full", logins}, {"message_memory_low", delays},
 		{"certificate_expired", logins}, {pushdapi.ProblemCertificateName, logins}, {"token_keys_failing", logins},

@@ -41,6 +41,8 @@ type Node struct {
 	LastSeen time.Time // by the keepers; zero if not known
 	// Dead is set if the keepers list the node as dead, as pushctl nodes then does.
 	Dead bool
+	// TooOld is the refusal of a running node whose release cannot run in this fleet, or nil.
+	TooOld error
 	// ExhaustedQuota comes from the keepers, because a starved node sends heartbeats when it can no longer answer.
 	ExhaustedQuota float64
 }
@@ -204,13 +206,14 @@ func outsideFleet(v *View) []Finding {
 }
 
 func nodesDown(v *View) []Finding {
-	if len(v.Nodes) == 0 && len(v.Keepers) > 0 && len(v.Unseen) == 0 && !soleKeeperStarts(v) {
+	tooOld := v.tooOld()
+	if len(v.Nodes)+len(tooOld) == 0 && len(v.Keepers) > 0 && len(v.Unseen) == 0 && !soleKeeperStarts(v) {
 		return []Finding{finding("the keepers list no node, so clients cannot connect; start pushd, or see journalctl -u pushd")}
 	}
 	var f Finding
 	for i := range v.Nodes {
 		n := &v.Nodes[i]
-		if n.Stats != nil || n.Alive || v.host(n.Name).State == keeperapi.HostGateway {
+		if n.Stats != nil || n.Alive || tooOld[n.Name] != nil || v.host(n.Name).State == keeperapi.HostGateway {
 			continue
 		}
 		if f.Where = append(f.Where, n.Name); f.Message == "" {

@@ -9,6 +9,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/security/certstate"
+	"github.com/pushfleet/pushfleet/internal/system/build"
 )
 
 func soundFleet(nodes int) *View {
@@ -48,6 +49,12 @@ func TestFleetRules(t *testing.T) {
 		}
 	}
 	f("ok", "", func(*View) {})
+	f("critical node_too_old[gw-2 gw-9]", "gw-2 (0.7.0) is older than release 0.8.0: upgrade it to 0.8.0 first", func(v *View) {
+		v.Nodes[1] = Node{Name: "gw-2", Err: "the keepers have lost contact with the node", Dead: true}
+		v.BestKeeper().WithoutNode = []string{"gw-9"}
+		v.BestKeeper().TooOld = []keeperapi.OldNode{{ID: "gw-2", Version: "0.7.0"}, {ID: "gw-9", Version: "0.6.0"}}
+	})
+	f("critical node_too_old[gw-2]", "upgrade it", func(v *View) { v.Nodes[1] = Node{Name: "gw-2", TooOld: build.TooOld("the node gw-2")} })
 	f("critical node_down[gw-2]", "refused", func(v *View) { v.Nodes[1] = Node{Name: "gw-2", Err: "refused"} })
 	f("ok", "", func(v *View) { v.Nodes[0].Stats.State, v.Nodes[1].Stats.State = "draining", "draining" })
 	f("critical all_drained[gw-1 gw-2 gw-3]", "every node", func(v *View) {

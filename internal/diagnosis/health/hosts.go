@@ -32,8 +32,9 @@ func nodesMissing(v *View) []Finding {
 	if k == nil || k.LeaderID == "" {
 		return nil
 	}
+	tooOld := v.tooOld()
 	missing := slices.DeleteFunc(slices.Clone(k.WithoutNode), func(name string) bool {
-		return slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Name == name })
+		return tooOld[name] != nil || slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Name == name })
 	})
 	if len(missing) == 0 {
 		return nil

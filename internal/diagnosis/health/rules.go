@@ -96,6 +96,7 @@ func Rules() []Rule {
 	}
 	return []Rule{
 		rule("second_fleet", Keepers, critical, "second fleet", "pushctl trust", "SecondFleet").onFleet(secondFleet),
+		rule("node_too_old", Nodes, critical, "too old", "", "").onFleet(nodesTooOld),
 		rule("node_down", Nodes, critical, "down", "pushctl nodes", "NodeDown").onFleet(nodesDown),
 		rule("all_drained", Nodes, critical, "all drained", "pushctl undrain", "AllDrained").onFleet(allDrained),
 		rule(pushdapi.ProblemNameTaken, Nodes, critical, "name taken", "pushctl nodes", "NodeNotReady"),

@@ -34,6 +34,10 @@ func TestRelease070IsRefusedAndHarmsNobody(t *testing.T) {
 	old.proc.Kill()
 	old.run()
 	testlan.Eventually(t, "the old node logs the refusal", func() bool { return strings.Contains(old.proc.Log.String(), build.ErrTooOld.Error()) })
+	testlan.Eventually(t, "the status names the old node", func() bool {
+		out, _ := f.command("status", "-o", "json").Output()
+		return strings.Contains(string(out), "node_too_old") && strings.Contains(string(out), old.id+" (0.7.0") && !strings.Contains(string(out), `"node_down"`)
+	})
 	for user := range 30 {
 		client := f.nodes[0].connect(user, "")
 		testlan.Eventually(t, "a message passes between the other nodes", func() bool {
