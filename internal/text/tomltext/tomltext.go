@@ -1,8 +1,10 @@
 // Package tomltext decodes TOML within limits. The library stores the full name of every key, so its memory grows
 // with the square of the depth, and with the length of a table's name times the number of its keys.
 //
-// A limit on the size cannot replace these limits, because 32 KB of nested tables take 700 MB. Nor can go-toml replace
-// the library: it refuses files that nodes have accepted, such as one with auth.mode before an [auth] table.
+// A limit on the size cannot replace these limits, because 32 KB of nested tables take 700 MB. Nor can a count of dots
+// and brackets, because it cannot tell a dotted key from a list of addresses in a string. Version 1.6.0 of the library
+// has no limits, and go-toml cannot replace it: it refuses files that nodes have accepted, such as one with auth.mode
+// before an [auth] table.
 package tomltext
 
 import (

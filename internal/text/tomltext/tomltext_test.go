@@ -29,6 +29,8 @@ func TestLimits(t *testing.T) {
 	f(nested(8000), false)
 	f("a = "+repeat("[", 8000), false)
 	f(repeat("a.", 8000)+"a = 1", false)
+	f(`a = "`+repeat("1.", 8000)+`1"`, true) // the same bytes as in the next line
+	f(repeat("1.", 8000)+`1 = "a"`, false)
 	f("[["+repeat("a.", 8000)+"a]]", false)
 	f("["+repeat("a.", 10)+"a]\n"+repeat("a.", 10)+"a = 1", false)
 	f("["+repeat("a", 100_000)+"]\n"+keys(1000), false)
