@@ -132,10 +132,10 @@ func (m *Manager) observe() *world {
 func (m *Manager) load(items Items) {
 	w := &m.world
 	w.record, _ = configitem.ParseACME(items[configitem.ACME]) // the keepers store only valid documents
-	w.bundle, w.adopted = parseBundle(items[configitem.Certificates]).reclaim(w.record), false
-	if m.c.ChangedBy(configitem.Certificates) == Author {
-		w.bundle, w.adopted = w.bundle.adopt(w.record)
-	}
+	stored := items[configitem.Certificates]
+	current := migrate(stored, m.c.ChangedBy(configitem.Certificates), w.record)
+	w.bundle = parseBundle(current).reclaim(w.record)
+	w.unsaved = !bytes.Equal(current, stored)
 	newListeners := !bytes.Equal(items[configitem.Settings], m.items[configitem.Settings])
 	for key, a := range w.attempts {
 		recorded := slices.ContainsFunc(w.record, func(d configitem.Domain) bool { return keyOf(d) == key })

@@ -15,7 +15,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
 )
 
-// labelPrefix begins a comment in the item "certificates". Readers of PEM skip it, also those of earlier releases.
+// labelPrefix begins a comment in the item "certificates". Readers of PEM skip it.
 const labelPrefix = "# acme "
 
 // label marks a certificate that the keepers have obtained. It changes together with the certificate, so a new
@@ -24,6 +24,12 @@ type label struct {
 	SHA256    string   `json:"sha256"`
 	Directory string   `json:"directory"`
 	Names     []string `json:"names"` // that still need the certificate
+}
+
+// comment returns the label as a line of the item.
+func (l label) comment() []byte {
+	text, _ := json.Marshal(l) // texts always encode
+	return fmt.Appendf(nil, "%s%s\n", labelPrefix, text)
 }
 
 // certificate has an empty label if it is the operator's own.
@@ -69,16 +75,6 @@ func parseBundle(text []byte) (b bundle) {
 		b = append(b, certificate{pair, labels[fingerprint(pair.Leaf)]})
 	}
 	return b
-}
-
-// adopt labels the certificate in a bundle that a keeper of release 0.4.0 has written, which put it first.
-func (b bundle) adopt(record configitem.Domains) (next bundle, adopted bool) {
-	recorded := func(name string) bool { return record.Find(name) != nil }
-	if len(b) == 0 || slices.ContainsFunc(b, certificate.managed) || !b[0].hasOnly(recorded) {
-		return b, false
-	}
-	names := b[0].Leaf.DNSNames
-	return append(bundle{labelled(b[0].Certificate, record.Find(names[0]).Directory, names...)}, b[1:]...), true
 }
 
 // reclaim gives each recorded name the managed certificate that still serves it, as after a removal that was undone.
@@ -155,8 +151,7 @@ func (b bundle) encode() (text []byte, err error) {
 			return nil, err
 		}
 		if c.managed() {
-			comment, _ := json.Marshal(c.label) // texts always encode
-			text = fmt.Appendf(text, "%s%s\n", labelPrefix, comment)
+			text = append(text, c.comment()...)
 		}
 		for _, der := range c.Certificate.Certificate {
 			add("CERTIFICATE", der)

@@ -156,7 +156,7 @@ func (w *world) edit(r *keeperapi.DomainsRequest, settings Versions, former conf
 		return nil, refuse(keeperapi.CodeMalformed, "this removes the fleet's last certificate, so port 443 and its connections close, and clients must use plain HTTP: add another domain first, or confirm with --force")
 	}
 	released := !slices.EqualFunc(left, w.bundle, func(a, b certificate) bool { return a.Directory == b.Directory && slices.Equal(a.Names, b.Names) })
-	if released || w.adopted {
+	if released || w.unsaved {
 		if len(usable) == 0 {
 			// Nodes refuse to run a TLS listener without a certificate. The reconciler removes it later.
 			usable = left.unexpired(now)

@@ -13,7 +13,7 @@ import (
 type world struct {
 	record    configitem.Domains
 	bundle    bundle
-	adopted   bool // the bundle has a label that is not stored yet
+	unsaved   bool // the bundle was migrated, and is not stored yet
 	challenge bool // the item "acme_proof" is set
 
 	// The rest is in the leader's memory. Without it, a new leader only asks the CA once more.
@@ -50,7 +50,7 @@ type action int
 
 const (
 	wait    action = iota
-	tidy           // store an adopted label, and remove retired certificates and a leftover challenge
+	tidy           // store a migrated bundle, and remove retired certificates and a leftover challenge
 	order          // obtain a certificate and distribute it
 	consult        // ask for renewal information
 )
@@ -62,7 +62,7 @@ type step struct {
 
 // next returns the step that moves the fleet towards the record.
 func (w *world) next(now time.Time) step {
-	untidy := w.adopted || w.challenge || slices.ContainsFunc(w.bundle, certificate.retired)
+	untidy := w.unsaved || w.challenge || slices.ContainsFunc(w.bundle, certificate.retired)
 	if untidy && !now.Before(w.tidyAfter) {
 		return step{action: tidy}
 	}

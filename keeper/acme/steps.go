@@ -89,7 +89,7 @@ func (m *Manager) tidy(ctx context.Context) {
 		switch {
 		case w.challenge:
 			return Items{configitem.ACMEChallenge: nil}, nil
-		case !w.adopted && !slices.ContainsFunc(w.bundle, certificate.retired):
+		case !w.unsaved && !slices.ContainsFunc(w.bundle, certificate.retired):
 			return nil, nil
 		}
 		text, err := w.bundle.pruned(w.record, m.c.Now()).encode()

@@ -276,7 +276,7 @@ func (s *Server) rollout(r *http.Request) (any, error) {
 	out := keeperapi.RolloutInfo{Rollout: ro, NowMS: s.cfg.Now()}
 	s.cfg.Sessions.DescribeUsers(&out)
 	seen := s.cfg.Sessions.Seen()
-	expr, err := guard.ParseStored(cmp.Or(ro.Guard, watchedByDefault))
+	expr, err := guard.Parse(cmp.Or(guard.Upgrade(ro.Guard), watchedByDefault))
 	if err != nil {
 		expr = nil
 	}

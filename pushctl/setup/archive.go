@@ -16,8 +16,6 @@ import (
 
 const (
 	archiveFormat = 3
-	// formatWithoutCA is format 1 with the meaning of manifest.WithoutCA.
-	formatWithoutCA = 2
 
 	passphraseMin = 16        // bytes
 	scryptCost    = 16        // 64 MiB, which a small host can spare
@@ -105,6 +103,6 @@ func readDecrypted(r io.Reader, use func(*manifest, io.Reader) error) (*manifest
 	if m.Format < 1 || m.Format > archiveFormat {
 		return nil, fmt.Errorf("the file has format version %d, but this pushctl reads up to version %d", m.Format, archiveFormat)
 	}
-	m.WithoutCA = m.WithoutCA || m.Format == formatWithoutCA
+	m.upgrade()
 	return m, use(m, io.MultiReader(decoder.Buffered(), r))
 }

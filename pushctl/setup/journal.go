@@ -80,7 +80,7 @@ func (h *host) readJournal() error {
 	if err := readVersioned(h.journalFile(), &h.journal); err != nil {
 		return err
 	}
-	return h.readMarkers()
+	return h.upgradeJournal()
 }
 
 // readVersioned decodes a JSON file with the journal's format version. It leaves v as it is if the file is missing.

@@ -28,7 +28,7 @@ func regionsOf(p *keeperapi.PlacementStatus) map[string]string {
 	return regions
 }
 
-// regionOf falls back to the pinned prefixes, because the backups of release 0.5.0 have no regions.
+// regionOf returns the region of a shard's nodes, or else that of its pinned prefixes.
 func (m *manifest) regionOf(shard string, p *keeperapi.PlacementStatus) string {
 	region := m.Regions[shard]
 	for _, r := range p.Rules {

@@ -10,6 +10,16 @@ import (
 	"github.com/pushfleet/pushfleet/internal/system/durable"
 )
 
+// formatWithoutCA is format 1 of a backup, with the meaning of manifest.WithoutCA.
+const formatWithoutCA = 2
+
+// upgrade gives the manifest of an older backup the fields of the current format.
+func (m *manifest) upgrade() {
+	if m.Format == formatWithoutCA {
+		m.WithoutCA = true
+	}
+}
+
 // The files in which releases up to 0.4.0 recorded their progress.
 const (
 	markerAttempt   = "var/lib/pushd/identity/attempt"
@@ -20,8 +30,8 @@ const (
 	markerRecovery  = "etc/pushd/recover-pending.json"
 )
 
-// readMarkers adds those files to the journal. They override it, because they can be newer after a downgrade.
-func (h *host) readMarkers() error {
+// upgradeJournal adds those files to the journal. They override it, because they can be newer after a downgrade.
+func (h *host) upgradeJournal() error {
 	j := &h.journal
 	read := func(marker string) string {
 		text, _ := os.ReadFile(h.path(marker)) // most are missing

@@ -232,7 +232,7 @@ func (c *chain) readGuard() {
 		return
 	}
 	var err error
-	if c.guard, err = guard.ParseStored(c.held.Guard); err != nil {
+	if c.guard, err = guard.Parse(guard.Upgrade(c.held.Guard)); err != nil {
 		c.bad = err.Error()
 	}
 }

@@ -47,3 +47,23 @@ func TestEveryRevertIsReported(t *testing.T) {
 		n.start(true)
 	})
 }
+
+func TestGuardInAnOldSpellingKeepsItsLimit(t *testing.T) {
+	for _, fromDisk := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			n := fresh(t).start(true)
+			n.full(9, knobs{messages: guarded(fleet(9, "256"), "drops.10s < 5.000/s", later("1024"))})
+			n.figures.set("drops.10s", 4)
+			n.pass(time.Minute)
+			if fromDisk {
+				n.die()
+				n.start(false)
+			}
+			n.holds(messages, "256 fleet r9")
+			n.figures.set("drops.10s", 6)
+			n.pass(time.Minute)
+			n.holds(messages, "1024 fleet after r9")
+			n.end()
+		})
+	}
+}

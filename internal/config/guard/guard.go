@@ -46,16 +46,11 @@ func (e *Error) Error() string { return fmt.Sprintf("%s%d: %s", ErrorPrefix, e.C
 // and parentheses; && binds closer than ||. A name is dotted: drops.10s. The
 // operators are < <= > >= == !=. Times compare in seconds, percentages in
 // percentage points, sizes in bytes. Errors are *Error.
-func Parse(text string) (*Expr, error) { return parse(text, quantity.Parse) }
-
-// ParseStored is Parse for a guard that the keepers already hold. It accepts what any release has accepted.
-func ParseStored(text string) (*Expr, error) { return parse(text, quantity.ParseStored) }
-
-func parse(text string, read limitReader) (*Expr, error) {
+func Parse(text string) (*Expr, error) {
 	if len(text) > BytesMax {
 		return nil, &Error{BytesMax + 1, fmt.Sprintf("is %d bytes long, but the limit is %d: shorten it", len(text), BytesMax)}
 	}
-	p := &parser{scanner: scanner{text: text}, read: read, uses: map[string]int{}}
+	p := &parser{scanner: scanner{text: text}, uses: map[string]int{}}
 	p.next()
 	root, err := p.expression(0, false)
 	if err == nil && p.tok.kind != tokEnd {

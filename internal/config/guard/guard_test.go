@@ -242,7 +242,7 @@ func TestPortable(t *testing.T) {
 func TestStoredGuardsKeepTheirMeaning(t *testing.T) {
 	f := func(limit string, want float64) {
 		t.Helper()
-		e, err := ParseStored("a == " + limit)
+		e, err := Parse(Upgrade("a == " + limit))
 		if err != nil || !e.True(map[string]float64{"a": want}) {
 			t.Errorf("%s is not read as %v: %v", limit, want, err)
 		}
@@ -251,6 +251,9 @@ func TestStoredGuardsKeepTheirMeaning(t *testing.T) {
 	f("5 percent", 5)
 	f("512m", 512*60)
 	f("10.000/s", 10)
+	f("2.500k", 2500)
+	f("1.000h1.500m", 3690)
+	f("-1.500", -1.5)
 	f("1.125h", 4050)
 	f("+5.", 5)
 	f(".5K", 500)
@@ -258,4 +261,17 @@ func TestStoredGuardsKeepTheirMeaning(t *testing.T) {
 	f("1e3μs", 0.001)
 	f("-1m30s", -90)
 	f("1d12h", 129600)
+}
+
+func TestUpgradeChangesOnlyAmbiguousLimits(t *testing.T) {
+	f := func(stored, want string) {
+		t.Helper()
+		if got := Upgrade(stored); got != want {
+			t.Errorf("%q became %q, want %q", stored, got, want)
+		}
+	}
+	f("a.1.500<1.500s or !(b > 1,000 && c < 20.000/s) ", "a.1.500<1.5s or !(b > 1,000 && c < 20.0/s) ")
+	f("a < 0.500 && b < 1.125 && c < 1.500e3", "a < 0.500 && b < 1.125 && c < 1.500e3")
+	f("a < 1.000.000 ?", "a < 1.000.000 ?")
+	f("", "")
 }

@@ -11,12 +11,9 @@ import (
 // knows only and, or and comparisons.
 type parser struct {
 	scanner
-	read        limitReader
 	uses        map[string]int
 	comparisons []*comparison
 }
-
-type limitReader func(string, quantity.Dimension) (quantity.Quantity, error)
 
 // expression reads operands joined by ||.
 func (p *parser) expression(depth int, negated bool) (node, error) {
@@ -89,7 +86,7 @@ func (p *parser) comparison(negated bool) (node, error) {
 	if p.next(); p.tok.kind != tokQuantity {
 		return nil, p.expected("a quantity such as 5/s, 2s, 5% or 64KiB")
 	}
-	limit, err := p.read(p.tok.text, quantity.Any)
+	limit, err := quantity.Parse(p.tok.text, quantity.Any)
 	if err != nil {
 		return nil, &Error{p.tok.column, fmt.Sprintf("%q %v", p.tok.text, err)}
 	}

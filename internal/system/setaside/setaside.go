@@ -35,6 +35,7 @@ func (r Reason) Name(at time.Time) string {
 }
 
 // Holds reports whether an entry of a state directory holds data that was set aside. Releases up to 0.6.0 had no Dir.
+// A node cannot move their folders into it, because moving a folder needs the right to write it, and they belong to root.
 func Holds(entry string) bool {
 	return entry == Dir || strings.HasPrefix(entry, string(Recovered)+"-") || strings.HasPrefix(entry, string(Replaced)+"-")
 }

@@ -105,9 +105,6 @@ func Parse(text string, want Dimension) (Quantity, error) {
 	return q, q.ambiguity(term.isRound)
 }
 
-// ParseStored is Parse for a text that an earlier release may have accepted. A dot is always a decimal point.
-func ParseStored(text string, want Dimension) (Quantity, error) { return read(text, want) }
-
 func read(text string, want Dimension) (Quantity, error) {
 	text = strings.TrimSpace(text)
 	if len(text) > textBytesMax {

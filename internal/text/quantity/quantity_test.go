@@ -93,18 +93,18 @@ func TestTypedValues(t *testing.T) {
 }
 
 func FuzzParse(f *testing.F) {
-	for _, s := range []string{"1,000/s", "512Mi", "2h 11m", "−2.8 %", "1e-3", ".5x", "1.125ms", "5."} {
+	for _, s := range []string{"1,000/s", "512Mi", "2h 11m", "−2.8 %", "1e-3", ".5x", "1.125ms", "5.", "10.000/s", "1.500h 2.000m"} {
 		f.Add(s)
 	}
 	f.Fuzz(func(t *testing.T, text string) {
 		if n := Length(text); n > len(text) {
 			t.Fatalf("%q has a quantity of %d bytes", text, n)
 		}
-		q, err := ParseStored(text, Any)
+		q, err := read(text, Any)
 		if err != nil || len(text) > textBytesMax/2 {
 			return
 		}
-		again, err := ParseStored(q.String(), Any)
+		again, err := Parse(Upgrade(q.String()), Any)
 		if err != nil || again.Float() != q.Float() {
 			t.Errorf("%q is %v, but its form %q is %v, %v", text, q.Float(), q, again.Float(), err)
 		}

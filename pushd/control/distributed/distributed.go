@@ -81,7 +81,7 @@ func New(c Config) *Items {
 	i.ClientCA = newSource(i, configitem.ClientCA, parseClientCA("the document"), singleFile(files.ClientCA, parseClientCA(files.ClientCA)))
 	i.ClientCA.check = tlsfile.CheckRootsReplacement
 	i.TokenKeys = newSource(i, configitem.TokenKeys, auth.ParseKeySet, files.tokenKeys()...)
-	i.TokenSecret = newSource(i, configitem.TokenSecret, auth.ParseStoredSecret, files.tokenSecret())
+	i.TokenSecret = newSource(i, configitem.TokenSecret, upgradeSecret, files.tokenSecret())
 	i.Pusher = newSource(i, configitem.Pusher, i.parsePusher, files.pusher())
 	i.Webhook = declare(i, configitem.Webhook, parseWebhook)
 	i.Apps = declare(i, configitem.Apps, i.parseApps)

@@ -142,7 +142,12 @@ func TestAmbiguousSecretStaysButIsNotNewlyLoaded(t *testing.T) {
 	if failing := fmt.Sprint(b.TokenSecret.Failing()); !strings.Contains(failing, "several secrets") || !b.TokenSecret.Get()[0].Accepts(before) {
 		t.Errorf("the problems are %s", failing)
 	}
-	b.set("token_secret", wrapped) // as release 0.3.0 may have stored it
+	for _, stored := range []string{wrapped, "the first line of a secret\nand its second line"} { // as release 0.3.0 may have
+		b.set("token_secret", stored)
+		if want, err := auth.SecretKeys([]byte(stored)); err != nil || !b.TokenSecret.Get()[0].Accepts(want[0]) {
+			t.Errorf("%q is not the secret: %v", stored, err)
+		}
+	}
 }
 
 func TestPusherFileChangesLikeItsItem(t *testing.T) {

@@ -116,25 +116,17 @@ func ParseEd25519(text []byte) ([]Key, error) { return decoded(text, parseFirst(
 // ParseRS256 reads the first key of a PEM file.
 func ParseRS256(text []byte) ([]Key, error) { return decoded(text, parseFirst("RS256", "RSA")) }
 
-// ParseStoredSecret is ParseSecret, but accepts an ambiguous text, because release 0.3.0 may have stored one.
-func ParseStoredSecret(text []byte) ([]Key, error) {
-	keys, err := ParseSecret(text)
-	if errors.Is(err, textfile.ErrAmbiguous) {
-		return secretKeys(text)
-	}
-	return keys, err
-}
-
 // ParseSecret reads the shared secret of HS256 tokens. Blanks and a newline at its end may be part of it or not.
 func ParseSecret(b []byte) ([]Key, error) {
 	if _, err := textfile.SharedSecret(b); err != nil {
 		return nil, err
 	}
-	return secretKeys(b)
+	return SecretKeys(b)
 }
 
-// secretKeys returns the keys that issuers derive from a file: its line, its bytes, and its text without blanks around it.
-func secretKeys(b []byte) ([]Key, error) {
+// SecretKeys returns the keys that issuers derive from a file: its line, its bytes, and its text without blanks around it.
+// Unlike ParseSecret, it does not check that the file is meant as a secret.
+func SecretKeys(b []byte) ([]Key, error) {
 	text := textfile.DecodeSecret(b)
 	line, err := newKey("", bytes.TrimRight(text, "\r\n"))
 	if err != nil {
