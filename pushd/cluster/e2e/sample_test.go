@@ -4,7 +4,9 @@ package e2e
 
 import (
 	"bufio"
+	"encoding/json"
 	"net/http"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -15,6 +17,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testprogram"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
+	"github.com/pushfleet/pushfleet/pushd/store/natsformat"
 )
 
 // A sample is a host that "pushctl init" of a release made below sampleRoot, and a backup of that host.
@@ -65,6 +68,31 @@ func TestHostOfRelease070Opens(t *testing.T) { openSample(t, sampleOf070()) }
 
 func TestHostOfRelease080Opens(t *testing.T) { openSample(t, sampleOf080()) }
 
+// The migration of this sample's store writes a stream's checksum, and then its configuration.
+func TestHostOfRelease080OpensAfterACrashInItsMigration(t *testing.T) {
+	must := func(err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	unpackSample(t, sampleOf080())
+	dir, format := sampleRoot+"/var/lib/pushd/inbox/alone", natsformat.Format{}
+	text, err := os.ReadFile(dir + "/checkpoint.v1.json")
+	must(err)
+	var checkpoints map[string]struct{ Config string }
+	must(json.Unmarshal(text, &checkpoints))
+	file := format.StreamsDir(dir) + "/PUSH/meta.inf"
+	portable, err := os.ReadFile(file)
+	must(err)
+	if string(portable) == checkpoints["PUSH"].Config {
+		t.Fatal("the sample needs no migration")
+	}
+	must(format.RestoreConfig(dir, "PUSH", []byte(checkpoints["PUSH"].Config)))
+	must(os.WriteFile(file, portable, 0o600))
+	bootSample(t, sampleOf080())
+}
+
 func TestBackupOfRelease040Restores(t *testing.T) { restoreSample(t, sampleOf040()) }
 
 func TestBackupOfRelease050Restores(t *testing.T) { restoreSample(t, sampleOf050()) }
@@ -86,6 +114,10 @@ func unpackSample(t *testing.T, s sample) {
 
 func openSample(t *testing.T, s sample) {
 	unpackSample(t, s)
+	bootSample(t, s)
+}
+
+func bootSample(t *testing.T, s sample) {
 	j := newJoined(t, nil)
 	j.flags = nil // the sample has its own key for client tokens
 	j.home = sampleRoot
