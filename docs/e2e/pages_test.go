@@ -140,7 +140,6 @@ var notRun = map[string]string{
 	"make js":                 "builds the npm package, as scripts/test.sh does",
 	"make build && BIN=":      "is a benchmark",
 	"make bench-users":        "is a benchmark",
-	"make bench-peers":        "is a benchmark",
 }
 
 // TestEveryShellBlockRunsOrSaysWhyNot keeps a new block of commands from going untested unnoticed.
