@@ -64,6 +64,9 @@ func newNode(cfg config.Config, log *slog.Logger, h *upgrade.Predecessor) (*Node
 	n.loops = &loops.Pool{Config: size}
 	if cfg.TakesTokens() {
 		n.bearers = access.NewBook(cfg.TokensPath(), log)
+		if !cfg.TokensFromFile() {
+			n.bearers.AwaitKeepers()
+		}
 	}
 	n.tlsFiles, err = credentials.OpenTLSFiles(&n.cfg, log)
 	if err != nil {

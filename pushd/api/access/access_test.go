@@ -255,3 +255,23 @@ func TestLastKnown(t *testing.T) {
 type unknownPeer struct{ net.Conn }
 
 func (unknownPeer) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1} }
+
+func TestTokenIsNotUnknownBeforeTheKeepersHaveSentTheList(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		file, log := filepath.Join(t.TempDir(), "tokens.json"), slog.New(slog.DiscardHandler)
+		b := NewBook(file, log)
+		b.AwaitKeepers()
+		if _, err := b.Bearer("s1", ""); code(err) != "unreachable" || b.Hash() == keeperapi.TokensHash(nil) {
+			t.Errorf("without keepers: %v, and the hash %s", err, b.Hash())
+		}
+		time.AfterFunc(time.Second, func() { b.Take([]keeperapi.Token{token("shop", "s1", keeperapi.RolePublish, keeperapi.Rights{})}) })
+		bearer(t, b, "s1")
+		b.Take(nil)
+
+		restarted := NewBook(file, log)
+		restarted.AwaitKeepers()
+		if _, err := restarted.Bearer("s1", ""); code(err) != CodeToken {
+			t.Errorf("with a saved list: %v", err)
+		}
+	})
+}

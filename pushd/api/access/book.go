@@ -5,12 +5,14 @@ import (
 	"context"
 	"log/slog"
 	"net"
+	"net/http"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
 )
 
@@ -27,6 +29,7 @@ type Book struct {
 	seen      string                            // of the file when it was last looked at
 	grants    atomic.Pointer[map[string]*Grant] // by hash; never changed, but replaced
 	revoked   atomic.Pointer[[]keeperapi.Token] // the latest first, to name them when they are refused
+	loaded    chan struct{}                     // is open while the book waits for its first list; see AwaitKeepers
 }
 
 // revokedMax limits the removed tokens that a book remembers.
@@ -35,13 +38,47 @@ const revokedMax = 256
 // NewBook returns a book with the tokens of a file, which may be absent. One that
 // cannot be read is logged, and lets nobody in.
 func NewBook(file string, log *slog.Logger) *Book {
-	b := &Book{file: file, log: log, hash: keeperapi.TokensHash(nil)}
+	b := &Book{file: file, log: log, hash: keeperapi.TokensHash(nil), loaded: make(chan struct{})}
+	close(b.loaded)
 	b.grants.Store(&map[string]*Grant{})
 	b.revoked.Store(new([]keeperapi.Token))
 	if stamp := stampOf(file); stamp != "" {
 		b.read(stamp)
 	}
 	return b
+}
+
+// loadWait is how long a request waits for the first list of tokens.
+const loadWait = 5 * time.Second
+
+// AwaitKeepers says that the keepers send the tokens. Without a saved list, the book cannot call a token unknown until
+// they have done so. Call it before the book is used.
+func (b *Book) AwaitKeepers() {
+	if b.stamp == "" {
+		b.hash = keeperapi.TokensHash([]keeperapi.Token{{}}) // no keeper has this list, so even an empty one is sent
+		b.loaded = make(chan struct{})
+	}
+}
+
+func (b *Book) isLoaded() bool {
+	select {
+	case <-b.loaded:
+		return true
+	default:
+		return false
+	}
+}
+
+func (b *Book) waitUntilLoaded() error {
+	if b.isLoaded() {
+		return nil
+	}
+	select {
+	case <-b.loaded:
+		return nil
+	case <-time.After(loadWait):
+		return &pushdapi.Error{Status: http.StatusServiceUnavailable, Code: "unreachable", Message: "the node has not yet received the API tokens from the keepers: retry, or see pushctl keeper status"}
+	}
 }
 
 var (
@@ -82,6 +119,9 @@ func (b *Book) replace(tokens []keeperapi.Token) {
 	revoked = append(revoked, *b.revoked.Load()...)
 	b.revoked.Store(new(revoked[:min(len(revoked), revokedMax)]))
 	b.grants.Store(&fresh)
+	if !b.isLoaded() {
+		close(b.loaded)
+	}
 	for hash, g := range old {
 		if fresh[hash] != g {
 			g.end(errRemoved)
@@ -99,6 +139,9 @@ func same(a, b *keeperapi.Token) bool {
 func (b *Book) Bearer(secret, from string) (*Grant, error) {
 	if secret == "" {
 		return nil, refuse(CodeToken, "a token is needed: send \"Authorization: Bearer SECRET\" with a token from pushctl keeper tokens add")
+	}
+	if err := b.waitUntilLoaded(); err != nil {
+		return nil, err
 	}
 	g := (*b.grants.Load())[keeperapi.HashToken(secret)]
 	if g == nil {
