@@ -83,8 +83,10 @@ func nearestLimit(v *View) (risk []string) {
 // withoutStandby names the nodes of a fleet whose replay buffers have only one holder.
 func withoutStandby(v *View) (risk []string) {
 	var nodes []string
+	k := v.BestKeeper()
+	othersStopped := k != nil && len(k.WithoutNode) > 0 // a node without peers reports no partitions
 	for _, s := range checkedNodes(v) {
-		if s.Partitions != nil && s.Partitions.NoStandby {
+		if s.Partitions == nil && othersStopped || s.Partitions != nil && s.Partitions.NoStandby {
 			nodes = append(nodes, s.Node)
 		}
 	}

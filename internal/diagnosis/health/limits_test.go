@@ -5,6 +5,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
@@ -39,4 +40,19 @@ func TestWaitingLoginsAreSummedForTheFleet(t *testing.T) {
 	if len(r.Problems) != 1 || !strings.HasPrefix(r.Problems[0].Message, "3,000 users are waiting to log in, which should take about 12 s at 300/s") {
 		t.Errorf("%+v", r.Problems)
 	}
+}
+
+func TestLogsWithOneHolderAreARisk(t *testing.T) {
+	f := func(want bool, partitions *pushdapi.Partitions, stoppedHosts ...string) {
+		t.Helper()
+		v := &View{Nodes: []Node{{Stats: &stats{Node: "gw-1", State: "serving", Clients: []string{":7400"}, Partitions: partitions}}},
+			Keepers: []Keeper{{Status: &keeperapi.Status{LeaderID: "gw-1", HostProblems: keeperapi.HostProblems{WithoutNode: stoppedHosts}}}}}
+		if got := withoutStandby(v); (got != nil) != want {
+			t.Errorf("%+v with the stopped hosts %v: %q", partitions, stoppedHosts, got)
+		}
+	}
+	f(false, nil)
+	f(true, nil, "gw-2", "gw-3")
+	f(false, &pushdapi.Partitions{}, "gw-3")
+	f(true, &pushdapi.Partitions{NoStandby: true})
 }
