@@ -223,7 +223,7 @@ func (r ConnRef) Among(ctx context.Context, nodes []*pushdapi.Client) ([]*pushda
 		return nil, &SilentError{Asked: a.Asked, Silent: a.Silent, said: fmt.Sprintf("none of the nodes that responded is named %s", table.Safe(r.node))}
 	}
 	slices.Sort(a.Vals)
-	return nil, Usagef("node %s is not among the selected nodes (%s): select others with --node or --context", table.Safe(r.node), table.Safe(strings.Join(slices.Compact(a.Vals), ", ")))
+	return nil, Usagef("node %s is not among the selected nodes (%s): check in pushctl nodes that it runs, or select others with --node or --context", table.Safe(r.node), table.Safe(strings.Join(slices.Compact(a.Vals), ", ")))
 }
 
 // Called returns the nodes of a name.

@@ -82,7 +82,7 @@ func statusUsers(r *health.Report) []string {
 	text := fmt.Sprintf("%s served, %s unserved%s, %s silent%s", units.Count(s.Served()),
 		units.Count(s.Unserved), orNone(s.Unserved > 0, " ("+share(s.Unserved)+")"),
 		units.Count(s.Silent), orNone(s.Silent > 0, " ("+share(s.Silent)+usual+")"))
-	text += orNone(r.LockedOut > 0, "; "+units.Count(r.LockedOut)+" locked out")
+	text += orNone(r.LockedOut > 0, "; "+units.Count(r.LockedOut)+" locked out (see pushctl closed)")
 	text += orNone(s.Reporting > 0 && s.Reporting < s.Users, "; the clients of "+share(s.Reporting)+" report their failures")
 	return append(hang("users", text, statusSeverity), "")
 }

@@ -118,6 +118,9 @@ func User(w *Whereabouts, now time.Time, wide bool, st Style) []string {
 	if unanswered > 0 {
 		notes = append(notes, units.Plural(int64(unanswered), "connection")+" on an event loop that is too busy to respond")
 	}
+	if !w.Online {
+		notes = append(notes, "for the last close or refused login: pushctl why "+Safe(pushdapi.Quote(w.User)))
+	}
 	if w.BarredSeconds > 0 {
 		notes = append(notes, "banned for another "+units.Seconds(w.BarredSeconds))
 	}
