@@ -30,17 +30,23 @@ type Frame struct {
 	Groups uint64 // the same for stored messages to groups
 	Came   uint64 // see Pos
 	Owner  uint32 // see Pos
+	Sum    uint64 // of the positions in groups; 0 none. With one there is a pos field too
 }
 
 // placed tells that a frame has a position.
-func (f *Frame) placed() bool { return f.Pos != 0 || f.Stored != 0 || f.Groups != 0 }
+func (f *Frame) placed() bool { return f.Pos != 0 || f.Stored != 0 || f.Groups != 0 || f.Sum != 0 }
 
-// Position is that of a frame which has one.
+// Position is that of a frame which has one, without its sum.
 func (f *Frame) Position() Pos { return Pos{f.Epoch, f.Pos, f.Stored, f.Groups, f.Came, f.Owner} }
 
 // SetPosition gives the frame a position of its own epoch.
 func (f *Frame) SetPosition(p Pos) {
 	f.Pos, f.Stored, f.Groups, f.Came, f.Owner = p.N, p.Stored, p.Groups, p.Came, p.Owner
+}
+
+// AppendPos appends the position of a frame which has one.
+func (f *Frame) AppendPos(dst []byte) []byte {
+	return f.Position().appendRest(appendEpoch(dst, f.Epoch, f.Sum))
 }
 
 // PosLen is the length of a frame's position; 0 if it has none.
@@ -49,6 +55,9 @@ func (f *Frame) PosLen() int {
 		return 0
 	}
 	n := len(f.Epoch) + 1 + digits(uint64(f.Pos))
+	if f.Sum != 0 {
+		n += push.EpochLen - len(f.Epoch)
+	}
 	if f.Position().owned() {
 		n += push.OwnerLen
 	}
@@ -95,7 +104,7 @@ func AppendDataHead(dst []byte, f *Frame) []byte {
 		return dst
 	}
 	dst = append(dst, posKey...)
-	dst = f.Position().Append(dst)
+	dst = f.AppendPos(dst)
 	return append(dst, '"', ',')
 }
 
@@ -120,8 +129,9 @@ func digits(n uint64) int {
 const EpochMax = 16
 
 // Append appends "EPOCH[OWNER]-N-STORED-GROUPS-CAME", without zeros at the end but for N.
-func (p Pos) Append(dst []byte) []byte {
-	dst = append(dst, p.Epoch...)
+func (p Pos) Append(dst []byte) []byte { return p.appendRest(append(dst, p.Epoch...)) }
+
+func (p Pos) appendRest(dst []byte) []byte {
 	if p.owned() {
 		for unit := uint32(owners / 36); unit > 0; unit /= 36 {
 			dst = append(dst, base36[p.Owner/unit%36])
@@ -143,7 +153,7 @@ func told(v []uint64) []uint64 {
 
 // Pos is a position: what a client has had.
 type Pos struct {
-	Epoch  string // of the node that counts N
+	Epoch  string // of the node that counts N; see also SumOf
 	N      uint32 // messages to its user that are not stored
 	Stored uint64 // up to where it has those that are; 0 unknown
 	Groups uint64 // the same for its groups

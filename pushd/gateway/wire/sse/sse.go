@@ -47,7 +47,7 @@ func (Codec) Head(dst []byte, f *wire.Frame) ([]byte, string) {
 	}
 	dst = wire.AppendChunkHead(dst, size)
 	if pos != 0 {
-		dst = f.Position().Append(append(dst, idKey...))
+		dst = f.AppendPos(append(dst, idKey...))
 		dst = append(dst, '\n')
 	}
 	return wire.AppendDataHead(append(dst, dataKey...), f), foot
