@@ -3,6 +3,7 @@ package broker
 import (
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
@@ -11,6 +12,27 @@ import (
 )
 
 // A standby keeps the messages of other nodes' clients as they came from the owner, because few are ever replayed.
+// The messages that it copies from a gateway's log are encoded already, and have these fields besides fieldMark.
+const (
+	fieldCopiedTail = iota + 1
+	fieldCopiedName
+	fieldCopiedClass
+	fieldCopiedTTL // ms
+)
+
+// Describe returns a message of a user's or group's log in a form for Identify and Restore, and its age.
+func (r *Relay) Describe(msg slab.Ref, name string, mark uint64) (body []byte, age time.Duration) {
+	meta := r.p.Messages.Meta(msg)
+	var e handover.Enc
+	e.Bytes(fieldCopiedTail, r.p.Messages.Tail(msg))
+	e.Text(fieldCopiedName, name)
+	e.Uint(fieldCopiedClass, uint64(meta.Class))
+	if meta.Deadline != 0 {
+		e.Uint(fieldCopiedTTL, uint64(max(1, int32(meta.Deadline-reactor.MS(meta.At)))))
+	}
+	e.Uint(fieldMark, mark)
+	return e, time.Duration(r.p.Clock() - meta.At)
+}
 
 // Identify returns the mark of a message from an owner, and the hash of its publisher's ID or 0.
 func (r *Relay) Identify(body []byte) (mark, id uint64) {
@@ -28,6 +50,9 @@ func (r *Relay) Identify(body []byte) (mark, id uint64) {
 // Restore encodes a message that came from an owner some time ago. It returns 0 if there is no memory, or if the
 // message is for another name with the same hash.
 func (r *Relay) Restore(body []byte, age time.Duration, user, group string) slab.Ref {
+	if f := handover.Read(body); f.Next() && f.Num == fieldCopiedTail {
+		return r.restoreCopied(body, age, user+group)
+	}
 	b := r.beginBatch(nil)
 	defer r.endBatch(b)
 	s := &b.message
@@ -38,13 +63,41 @@ func (r *Relay) Restore(body []byte, age time.Duration, user, group string) slab
 	if user != "" {
 		to = &s.User
 	}
-	meta := slab.Meta{At: b.at - int64(age), Class: s.Class}
-	if s.TTL > 0 {
-		meta.Deadline = max(1, reactor.MS(meta.At+int64(s.TTL)))
-	}
-	msg, tail, ok := r.p.Messages.New(s.TailLen(to), meta)
+	msg, tail, ok := r.p.Messages.New(s.TailLen(to), r.heldMeta(age, s.Class, s.TTL))
 	if ok {
 		s.AppendTail(tail[:0], to)
 	}
 	return msg
+}
+
+func (r *Relay) restoreCopied(body []byte, age time.Duration, name string) slab.Ref {
+	var tail, to []byte
+	var class push.Class
+	var ttl time.Duration
+	for f := handover.Read(body); f.Next(); {
+		switch f.Num {
+		case fieldCopiedTail:
+			tail = f.Raw
+		case fieldCopiedName:
+			to = f.Raw
+		case fieldCopiedClass:
+			class = push.Class(min(f.Uint, uint64(push.ClassCount)-1))
+		case fieldCopiedTTL:
+			ttl = time.Duration(uint32(f.Uint)) * time.Millisecond
+		}
+	}
+	if string(to) != name {
+		return 0
+	}
+	msg, room, _ := r.p.Messages.New(len(tail), r.heldMeta(age, class, ttl))
+	copy(room, tail)
+	return msg
+}
+
+func (r *Relay) heldMeta(age time.Duration, class push.Class, ttl time.Duration) slab.Meta {
+	meta := slab.Meta{At: r.p.Clock() - int64(age), Class: class}
+	if ttl > 0 {
+		meta.Deadline = max(1, reactor.MS(meta.At+int64(ttl)))
+	}
+	return meta
 }

@@ -17,7 +17,7 @@ import (
 func (p *Broker) User(u string) pushdapi.UserInfo {
 	info := pushdapi.UserInfo{User: u, Replay: p.Router.Held(u), Sessions: []pushdapi.UserConn{}, DroppedBy: p.Refused(u),
 		BarredSeconds: p.Router.Revocations.BarredFor(u).Seconds()}
-	if _, resumes := p.Router.Position(false, u); resumes && p.Fleet != nil {
+	if p.Router.HasBuffer(u) && p.Fleet != nil {
 		info.Standby = p.Fleet.StandbyOf(u)
 	}
 	for _, h := range p.Router.Connections(u) {

@@ -67,7 +67,7 @@ func TestGatewayIsFedByAStoreNode(t *testing.T) {
 // nextMessage is next without the gaps, which a busy machine may cause by delaying a follow.
 func (r *reader) nextMessage(want string) {
 	r.t.Helper()
-	for r.next("{"); strings.Contains(r.body.Text(), `"type":"gap"`) || r.body.Text() == `{"type":"ping"}`; {
+	for r.next("{"); strings.Contains(r.body.Text(), `"type":"gap"`) || r.atPing(); {
 		r.next("{")
 	}
 	if !strings.Contains(r.body.Text(), want) {

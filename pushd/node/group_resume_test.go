@@ -95,7 +95,7 @@ func TestGroupPositionSparesTheGap(t *testing.T) {
 		if strings.Contains(seen, `"gap"`) {
 			t.Errorf("on node %s: %s", to.Name(), seen)
 		}
-		read(t, nodes[0], fmt.Sprintf("user=u%d&resume=1&last=%s&group=room", i, last), 0).next(`"type":"gap"`)
+		read(t, nodes[0], fmt.Sprintf("user=u%d&resume=1&last=%s&group=room", i, r.withoutSum(last)), 0).next(`"type":"gap"`)
 	}
 }
 

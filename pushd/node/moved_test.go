@@ -109,8 +109,27 @@ func TestMovingIsExact(t *testing.T) {
 	}
 }
 
-// What was sent to a room, or to all, while somebody was on his way from one node to
-// another is told as a gap; nothing is when nothing was sent.
+func TestMovingClientGetsTheMessagesOfItsGroupsAndBroadcasts(t *testing.T) {
+	t.Parallel()
+	nodes := fleetOf(t, "a", "b")
+	a, b := nodes[0], nodes[1]
+	r := read(t, a, "user=u&resume=1&group=room", 0)
+	last := r.posWithSum()
+	r.leave(a)
+	toRoom(t, b, "first")
+	if _, err := b.API.Broadcast(t.Context(), pushdapi.Send{Data: []byte(`"second"`)}); err != nil {
+		t.Fatal(err)
+	}
+	r = read(t, b, "user=u&resume=1&group=room&last="+last, 0)
+	r.next(`"data"`)
+	got := r.body.Text()
+	r.next(`"data"`)
+	if got += r.body.Text(); !strings.Contains(got, "first") || !strings.Contains(got, "second") {
+		t.Errorf("got %s", got)
+	}
+}
+
+// A client that changes nodes with a position without a sum gets a gap only if its groups have had a message.
 func TestMovingTellsOfMissedRooms(t *testing.T) {
 	t.Parallel()
 	nodes := fleetOf(t, "a", "b")
@@ -118,7 +137,7 @@ func TestMovingTellsOfMissedRooms(t *testing.T) {
 	f := func(user, query string, missed func()) (first string) {
 		t.Helper()
 		r := read(t, a, "user="+user+query, 0)
-		last := r.pos()
+		last := r.withoutSum(r.pos())
 		r.leave(a)
 		missed()
 		r = read(t, b, "user="+user+query+"&last="+last, 0)

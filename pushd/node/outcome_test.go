@@ -19,6 +19,17 @@ func (r *reader) pos() string {
 	return pos
 }
 
+// posWithSum reads until a frame has a position that covers the client's groups.
+func (r *reader) posWithSum() string {
+	for strings.HasPrefix(r.pos(), r.epoch) || r.pos() == "" {
+		r.next("{")
+	}
+	return r.pos()
+}
+
+// withoutSum returns a position that does not cover groups, as the last release has written it.
+func (r *reader) withoutSum(pos string) string { return r.epoch + pos[len(r.epoch):] }
+
 // leave ends the connection and waits until the node has seen it.
 func (r *reader) leave(n *testnode.Node) {
 	r.t.Helper()
@@ -83,11 +94,11 @@ func TestAStoppingNodeKeepsNothing(t *testing.T) {
 	<-stopped
 }
 
-// What goes to groups is not held, so who comes back is told that it missed some.
+// A position without a sum says nothing about groups, so its client gets a gap if they have had a message.
 func TestWhoMissesARoomIsTold(t *testing.T) {
 	n := testnode.Start(t, nil)
 	c := read(t, n, "user=u&group=room&resume=1", 0)
-	last := "&resume=1&last=" + c.pos()
+	last := "&resume=1&last=" + c.withoutSum(c.pos())
 	c.leave(n)
 	expectSend(t, n, pushdapi.Send{User: "u"}, pushdapi.Result{Absent: 1, Kept: 1})
 	c = read(t, n, "user=u&group=room"+last, 0)

@@ -54,19 +54,16 @@ func (n *Node) shutDown(ctx context.Context) error {
 	deadline := drain.NewDeadline(begin, window)
 	n.log.Info("draining", "connections", open, "window", window.Round(time.Millisecond).String())
 	n.journal.Note(timeline.Event{Kind: timeline.KindNode, Text: "stopping", Detail: units.Plural(open, "connection")})
-	alone := n.fleet == nil || !n.fleet.Takes()
+	alone := n.fleet == nil || !n.fleet.HasStandbys()
 	if alone {
 		n.shared.Router.End()
 	}
 	n.releaseOwned(ctx)
 	n.nodeInfo.Gather(ctx)
-	var early sync.WaitGroup
 	if !alone && window > 0 {
-		early.Go(func() { n.handOn(ctx) }) // in case the process is killed before leaveFleet has finished
 		window = n.drainer.BeforeStop(ctx, begin, window)
 	}
 	n.loops.Drain(ctx, window, deadline.ForClients(), conns.UsableCores())
-	early.Wait()
 	n.leaveFleet(ctx)
 	n.tuner.Close()
 	n.recorder.Close("the node stopped")
@@ -113,12 +110,10 @@ func (n *Node) releaseOwned(ctx context.Context) (reclaim func()) {
 	return n.fleet.Reclaim
 }
 
-// leaveFleet gives the replay buffers of absent users to the other nodes. It then refuses further messages, and waits
+// leaveFleet waits until other nodes hold the replay logs. It then refuses further messages, and waits
 // for the outcomes of the accepted ones: without the links, a message could neither reach its receivers nor cause a gap.
 func (n *Node) leaveFleet(ctx context.Context) {
-	if n.fleet != nil {
-		n.handOn(ctx)
-	}
+	n.passOnLogs(ctx)
 	n.shared.Router.End()
 	if n.fleet == nil || !n.fleet.Any() {
 		return
@@ -131,11 +126,9 @@ func (n *Node) leaveFleet(ctx context.Context) {
 	}
 }
 
-// handOn gives the group logs, and the replay buffers of the users without a connection, to the other nodes.
-func (n *Node) handOn(ctx context.Context) {
-	given, left := n.fleet.HandOn(ctx, n.shared.Router.IdleUsers)
-	if given+left > 0 {
-		n.log.Info("offered the replay buffers of absent users to the other nodes", "users", given, "lost", left)
+func (n *Node) passOnLogs(ctx context.Context) {
+	if n.fleet != nil && !n.fleet.PassOn(ctx) {
+		n.log.Warn("the other nodes have not copied all replay logs in time, so some absent clients may get a gap")
 	}
 }
 

@@ -39,6 +39,8 @@ type reader struct {
 	conn net.Conn
 	resp *http.Response
 	body *bufio.Scanner
+
+	epoch string // of the node
 }
 
 // read connects with a receive buffer of about so many bytes, 0 for the
@@ -65,6 +67,8 @@ func read(t *testing.T, n *testnode.Node, query string, buffer int) *reader {
 	r := &reader{t: t, conn: conn, resp: resp, body: bufio.NewScanner(resp.Body)}
 	if resp.StatusCode == http.StatusOK {
 		r.next(`"type":"hello"`)
+		_, after, _ := strings.Cut(r.body.Text(), `"epoch":"`)
+		r.epoch, _, _ = strings.Cut(after, `"`)
 	}
 	return r
 }
@@ -75,12 +79,17 @@ const heartbeat = `{"type":"ping"}`
 func (r *reader) next(want string) {
 	r.t.Helper()
 	ok := r.body.Scan()
-	for ok && r.body.Text() == heartbeat && !strings.Contains(heartbeat, want) {
+	for ok && r.atPing() && !strings.Contains(r.body.Text(), want) {
 		ok = r.body.Scan()
 	}
 	if !ok || !strings.Contains(r.body.Text(), want) {
 		r.t.Fatalf("line %q, %v; want %s", r.body.Text(), r.body.Err(), want)
 	}
+}
+
+// atPing reports whether the last frame is a heartbeat, or has only a position.
+func (r *reader) atPing() bool {
+	return r.body.Text() == heartbeat || strings.HasPrefix(r.body.Text(), `{"type":"ping","pos":`)
 }
 
 var until = testwait.For(time.Minute).Every(0).Until

@@ -15,9 +15,8 @@ import (
 	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 )
 
-// Of two messages in a row a poll often ends with the first. Then the next one has the second or a gap,
-// on whichever node; and after a single message there is no gap.
-func TestPollsMissNothingUnawares(t *testing.T) {
+// A poll often ends with the first of two messages. The next polls then get the second, on any node.
+func TestPollsMissNothing(t *testing.T) {
 	t.Parallel()
 	nodes, last := fleetOf(t, "a", "b"), ""
 	client := &http.Client{Transport: &http.Transport{}}
@@ -52,26 +51,23 @@ func TestPollsMissNothingUnawares(t *testing.T) {
 		}
 	}
 	for i := range testsize.Pick(200, 40) {
-		got, _ := poll(nodes[i/2%2], room, room)
-		if _, gap := poll(nodes[(i+1)/2%2], user); got < 2 && !gap {
-			t.Fatalf("poll %d has %d of 2 messages, and no gap follows", i, got)
+		got, gap := poll(nodes[i/2%2], room, room)
+		for got < 2 && !gap {
+			more := 0
+			more, gap = poll(nodes[(i+1)/2%2])
+			got += more
+		}
+		if got != 2 || gap {
+			t.Fatalf("poll %d has %d of 2 messages, gap: %v", i, got, gap)
 		}
 	}
-	// An answer is lost on the way: one with a message, or one with the gap for a message.
-	for _, next := range nodes {
-		for _, between := range []bool{false, true} {
-			poll(nodes[0], user)
-			had := last
-			if between {
-				_, _ = nodes[0].API.Send(t.Context(), pushdapi.Send{Group: "room", Data: []byte("1")}) // to nobody
-				poll(nodes[0], user)
-			} else {
-				poll(nodes[0], room)
-			}
-			last = had
-			if _, gap := poll(next, user); !gap {
-				t.Errorf("no gap after a lost answer; sent between two polls: %v, same node: %v", between, next == nodes[0])
-			}
+	for _, next := range nodes { // a response is lost on the way
+		poll(nodes[0], user)
+		had := last
+		poll(nodes[0], room)
+		last = had
+		if got, gap := poll(next); got != 1 || gap {
+			t.Errorf("after a lost response on node %s: %d messages, gap: %v", next.Name(), got, gap)
 		}
 	}
 }

@@ -59,6 +59,9 @@ func (n *Node) Upgrade(by string, tell func(step string)) (u pushdapi.UpgradeSte
 		Progress: tell,
 		Release: func() (reclaim func()) {
 			reclaim = n.releaseOwned(context.Background())
+			passing, stop := context.WithTimeout(context.Background(), n.knobs.fleet.Silence.Get())
+			defer stop()
+			n.passOnLogs(passing) // the successor gets this node's own logs, but not those that it holds for others
 			ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 			defer cancel()
 			n.admin.UpdateCounters(ctx.Done())

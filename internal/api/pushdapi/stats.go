@@ -243,6 +243,8 @@ type Partitions struct {
 	HeldLogs  int  `json:"held_logs"`  // replay logs and positions that this node holds as the standby of other nodes
 	HeldBytes int  `json:"held_bytes"` // their size
 	NoStandby bool `json:"no_standby"` // no other node can hold this node's replay logs
+	// CopyingLogs says that this node has replay logs to give to a standby, or to copy as one.
+	CopyingLogs bool `json:"copying_logs"`
 }
 
 // Events is the queue of what the back end is to be told; totals are since the start.

@@ -124,7 +124,8 @@ func (r *runner) request(client *http.Client, method, url, body string) outcome 
 
 func (r *runner) takeFrames(name string) outcome {
 	c := r.clients[name]
-	frames := documents(strings.Join(c.Frames, "\n"))
+	isPing := func(frame string) bool { return strings.HasPrefix(frame, `{"type":"ping"`) } // may come at any time
+	frames := documents(strings.Join(slices.DeleteFunc(c.Frames, isPing), "\n"))
 	c.Frames = nil
 	return outcome{"frames": frames}
 }

@@ -3,54 +3,124 @@
 package e2e
 
 import (
+	"bufio"
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"io"
+	"net"
+	"net/http"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
-// resumer is a user with a private group, who keeps the positions as the libraries do.
+// resumer is a user with a private group. It keeps the positions as the libraries do, or else as an EventSource does.
 type resumer struct {
-	*socket
+	t           testing.TB
 	user, group string
 	pos         string
-	gpos        map[string]string
+	gpos        map[string]string // nil for an EventSource
+
+	conn net.Conn
+	read func() (frame []byte, err error)
+}
+
+// newResumers connects clients of both kinds to a node.
+func newResumers(f *fleet, count, node int) (all []*resumer) {
+	for i := range count {
+		r := &resumer{t: f.t, user: userName(i), group: groupName(i)}
+		if i%2 == 0 {
+			r.gpos = map[string]string{}
+		}
+		r.connect(f, node)
+		all = append(all, r)
+	}
+	return all
 }
 
 // connect returns once the client has positions for broadcasts and for its group.
 func (r *resumer) connect(f *fleet, node int) {
-	query := fmt.Sprintf("&resume=1&last=%s&gpos=@%s&gpos=%s@%s", r.pos, r.gpos[""], r.group, r.gpos[r.group])
-	s, err := dialSocket(f.nodes[node].addr, "token="+f.sign(claims{"sub": r.user, "groups": []string{r.group}})+query)
-	if err != nil {
-		f.t.Fatal(err)
+	query := "token=" + f.sign(claims{"sub": r.user, "groups": []string{r.group}})
+	if r.gpos == nil {
+		r.openEvents(f.nodes[node].addr, query)
+	} else {
+		query += fmt.Sprintf("&resume=1&last=%s&gpos=@%s&gpos=%s@%s", r.pos, r.gpos[""], r.group, r.gpos[r.group])
+		s, err := dialSocket(f.nodes[node].addr, query)
+		if err != nil {
+			f.t.Fatal(err)
+		}
+		r.conn, r.read = s, s.read
 	}
-	s.t, r.socket = f.t, s
-	f.t.Cleanup(func() { s.Close() })
-	for r.gpos[""] == "" || r.gpos[r.group] == "" {
+	conn := r.conn
+	f.t.Cleanup(func() { conn.Close() })
+	for !r.hasPositions() {
 		r.take()
 	}
 }
 
-// take returns the data of the next frame, and fails at a gap.
-func (r *resumer) take() (data string) {
+func (r *resumer) hasPositions() bool {
+	if r.gpos == nil {
+		return wire.SumOf(r.pos[:min(len(r.pos), push.EpochLen)]) != 0
+	}
+	return r.gpos[""] != "" && r.gpos[r.group] != ""
+}
+
+func (r *resumer) openEvents(addr, query string) {
+	conn, err := net.DialTimeout("tcp", addr, testlan.Patience)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	fmt.Fprintf(conn, "GET /connect?%s HTTP/1.1\r\nHost: push\r\nAccept: text/event-stream\r\nLast-Event-ID: %s\r\n\r\n", query, r.pos)
+	response, err := http.ReadResponse(bufio.NewReader(conn), nil)
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	lines := bufio.NewScanner(response.Body)
+	r.conn, r.read = conn, func() ([]byte, error) {
+		for lines.Scan() {
+			if id, ok := strings.CutPrefix(lines.Text(), "id: "); ok {
+				r.pos = id
+			} else if data, ok := strings.CutPrefix(lines.Text(), "data: "); ok {
+				return []byte(data), nil
+			}
+		}
+		return nil, cmp.Or(lines.Err(), io.EOF)
+	}
+}
+
+// next returns the data of the next frame, or "gap".
+func (r *resumer) next() (data string) {
 	r.t.Helper()
-	_ = r.SetReadDeadline(time.Now().Add(testlan.Patience))
+	_ = r.conn.SetReadDeadline(time.Now().Add(testlan.Patience))
 	text, err := r.read()
 	var frame struct{ Type, Pos, Gpos, Group, Data string }
-	if err != nil || json.Unmarshal(text, &frame) != nil || frame.Type == "gap" {
+	if err != nil || json.Unmarshal(text, &frame) != nil {
 		r.t.Fatalf("%s got %s, %v", r.user, text, err)
 	}
-	r.pos = cmp.Or(frame.Pos, r.pos)
-	if frame.Gpos != "" {
-		r.gpos[frame.Group] = frame.Gpos
+	if r.gpos != nil {
+		r.pos = cmp.Or(frame.Pos, r.pos)
+		r.gpos[frame.Group] = cmp.Or(frame.Gpos, r.gpos[frame.Group])
+	}
+	if frame.Type == "gap" {
+		return "gap"
 	}
 	return frame.Data
+}
+
+// take is like next, but fails at a gap.
+func (r *resumer) take() (data string) {
+	r.t.Helper()
+	if data = r.next(); data == "gap" {
+		r.t.Fatalf("%s got a gap", r.user)
+	}
+	return data
 }
 
 func (r *resumer) expect(want ...string) {
@@ -65,30 +135,50 @@ func (r *resumer) expect(want ...string) {
 	}
 }
 
+// publishToResumers sends a message to each user and group, and a broadcast. It returns their data.
+func publishToResumers(entry *node, clients []*resumer, text string) (want []string) {
+	send := func(kind string, m pushdapi.Send) {
+		m.Data = fmt.Appendf(nil, "%q", kind+text)
+		call := entry.api.Send
+		if m.User+m.Group == "" {
+			call = entry.api.Broadcast
+		}
+		if _, err := call(entry.t.Context(), m); err != nil && !strings.Contains(err.Error(), "unreachable") {
+			entry.t.Fatal(err)
+		}
+	}
+	for _, c := range clients {
+		send("user ", pushdapi.Send{User: c.user})
+		send("group ", pushdapi.Send{Group: c.group})
+	}
+	send("all ", pushdapi.Send{})
+	return []string{"user " + text, "group " + text, "all " + text}
+}
+
+// awaitStandbys waits until no node has had a log to copy for a second. Offers take less time than that.
+func awaitStandbys(t testing.TB, nodes []*node) {
+	t.Helper()
+	busyAt := time.Now()
+	testlan.Eventually(t, "the standbys hold all logs", func() bool {
+		for _, node := range nodes {
+			if s := node.stats(); s == nil || s.Partitions == nil || s.Partitions.CopyingLogs || s.Partitions.NoStandby {
+				busyAt = time.Now()
+			}
+		}
+		return time.Since(busyAt) > time.Second
+	})
+}
+
 func TestKilledNodeCostsNoMessageAndNoGap(t *testing.T) {
 	f := startFleet(t, 3)
 	f.balanced()
 	entry := f.nodes[2]
-	var clients []*resumer
-	for i := range 20 {
-		clients = append(clients, &resumer{user: userName(i), group: groupName(i), gpos: map[string]string{}})
-		clients[i].connect(f, 0)
-	}
-	publish := func(text string) (want []string) {
-		for _, c := range clients {
-			for kind, m := range map[string]pushdapi.Send{"user ": {User: c.user}, "group ": {Group: c.group}} {
-				m.Data = fmt.Appendf(nil, "%q", kind+text)
-				if _, err := entry.api.Send(t.Context(), m); err != nil && !strings.Contains(err.Error(), "unreachable") {
-					t.Fatal(err)
-				}
-			}
-		}
-		return []string{"user " + text, "group " + text}
-	}
-	want := publish("before")
+	clients := newResumers(f, 20, 0)
+	want := publishToResumers(entry, clients, "before")
 	for _, c := range clients {
 		c.expect(want...)
 	}
+	awaitStandbys(t, f.nodes)
 	testlan.Eventually(t, "the standbys hold the logs of all users and groups, and of broadcasts", func() bool {
 		held := 0
 		for _, node := range f.nodes {
@@ -100,9 +190,9 @@ func TestKilledNodeCostsNoMessageAndNoGap(t *testing.T) {
 		t.Errorf("the user is shown as %+v, %v", u, err)
 	}
 	f.nodes[0].proc.Kill()
-	want = publish("after")
+	want = publishToResumers(entry, clients, "after")
 	for i, c := range clients {
-		c.connect(f, 1+i%2)
+		c.connect(f, 1+i/2%2)
 	}
 	for _, c := range clients {
 		c.expect(want...)

@@ -4,7 +4,7 @@
 // A gateway delivers outside the lock, in one lane for each owner. Broadcasts, gaps, resumes and the first delivery
 // after a change of owners run alone (pushd/broker/relay_queue.go).
 //
-// A stopping node hands its replay buffers to at most eight nodes, which first subscribe to its groups (watches.go).
+// A stopping node waits until the standbys have its logs, and passes on the logs that only it holds (standby.go).
 // Logins wait until the owners know their subscriptions. On a node without links, they proceed after twice
 // link.silence_max, and get a gap once the links are up.
 //
@@ -50,6 +50,7 @@ type Gateway interface {
 	Gap(missed func(partition.Name) bool, emptyGroups []string)
 	Presence(*message.RosterUpdate)
 	Identify(body []byte) (mark, id uint64)
+	Describe(msg slab.Ref, name string, mark uint64) (body []byte, age time.Duration)
 	Restore(body []byte, age time.Duration, user, group string) slab.Ref
 	Finished(receipt uint32, messages []routing.Message, results []message.Outcome, counts *routing.Counts)
 }
@@ -70,21 +71,22 @@ type Fleet struct {
 	began   time.Time
 	after   func(time.Duration, func()) // calls a function later, on another goroutine
 
-	active atomic.Bool // core exists. A node that has never had a peer keeps no routing state
-	busy   atomic.Bool // published messages have no outcome yet
-	apart  atomic.Bool // see SetApart
-	mesh   link.Mesh
-	peers  atomic.Pointer[map[string]*peer]
-	homes  atomic.Pointer[func(partition.Name) string]
-	pins   atomic.Pointer[partition.Pins]
-	shared atomic.Pointer[partition.Set] // see routing.Node.Shared
-	linked atomic.Bool                   // there are peers
-	soon   atomic.Bool                   // timer is set for an early tick
+	active   atomic.Bool // core exists. A node that has never had a peer keeps no routing state
+	busy     atomic.Bool // published messages have no outcome yet
+	apart    atomic.Bool // see SetApart
+	mesh     link.Mesh
+	peers    atomic.Pointer[map[string]*peer]
+	homes    atomic.Pointer[func(partition.Name) string]
+	pins     atomic.Pointer[partition.Pins]
+	shared   atomic.Pointer[partition.Set] // see routing.Node.Shared
+	linked   atomic.Bool                   // there are peers
+	anyOlder atomic.Bool                   // see routing.Node.AnyOlder
+	soon     atomic.Bool                   // timer is set for an early tick
 
 	changing sync.Mutex // held for a change of peers
 	changes  changes
 	later    deferredCalls
-	offers   chan *peer // peers that have taken an offer
+	offering atomic.Int32 // rounds of offerIfDue that are under way
 
 	mu        sync.Mutex
 	view      *view.View
@@ -100,7 +102,7 @@ type Fleet struct {
 
 // New returns a fleet without other nodes. Call Attach before anything else.
 func New(c Config) *Fleet {
-	f := &Fleet{Config: c, began: time.Now(), offers: make(chan *peer, 1)}
+	f := &Fleet{Config: c, began: time.Now()}
 	f.after = func(d time.Duration, fn func()) { time.AfterFunc(d, fn) }
 	f.peers.Store(&map[string]*peer{})
 	f.view = view.New(view.Config{Self: c.Node, Now: f.now, Silence: func() time.Duration { return c.Knobs.Silence.Get() }})
@@ -211,6 +213,7 @@ func (f *Fleet) tick() {
 		f.offerIfDue()
 		f.repairIfDue()
 		f.core.Tick()
+		f.anyOlder.Store(f.core.AnyOlder())
 	})
 }
 
@@ -271,17 +274,17 @@ func (f *Fleet) Release(ctx context.Context) {
 	f.await(ctx, func() bool { return f.core.Released() })
 }
 
-// await waits until the state machine meets a condition, or ctx ends.
-func (f *Fleet) await(ctx context.Context, condition func() bool) {
+// await waits until the state machine meets a condition. It returns false if ctx has ended before.
+func (f *Fleet) await(ctx context.Context, condition func() bool) bool {
 	for {
 		met := true
 		f.do(func() { met = condition() })
 		if met {
-			return
+			return true
 		}
 		select {
 		case <-ctx.Done():
-			return
+			return false
 		case <-time.After(2 * time.Millisecond):
 		}
 	}
@@ -315,7 +318,7 @@ func (f *Fleet) Partitions() (p *pushdapi.Partitions) {
 		p = &pushdapi.Partitions{Total: partition.Count + len(f.regions.all)*partition.PerRegion, Owned: s.Owned, Standby: s.Standby, Moving: s.Moving, Flooded: s.Flooded,
 			Names: s.Names, Routed: s.Messages, Losses: s.Losses,
 			ResendBytes: s.Buffered, ResendBytesMax: f.resendMax(), Resent: s.Resent, Markers: s.Markers,
-			HeldLogs: s.HeldLogs, HeldBytes: s.HeldBytes, NoStandby: s.NoStandby}
+			HeldLogs: s.HeldLogs, HeldBytes: s.HeldBytes, NoStandby: s.NoStandby, CopyingLogs: s.Copying || f.offering.Load() > 0}
 	})
 	return p
 }

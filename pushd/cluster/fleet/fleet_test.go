@@ -25,7 +25,7 @@ func TestOldProcessLeavesResumeRequestsToSuccessor(t *testing.T) {
 			t.Errorf("record %q: taken %t, want %t", record, got, want)
 		}
 	}
-	for _, kind := range "RWODP" {
+	for _, kind := range "RWDP" {
 		f([]byte{byte(kind)}, false)
 	}
 	f([]byte{'A', 0, 0, 0}, true)

@@ -46,34 +46,3 @@ func groupLogQuery(query []byte) []byte {
 	}
 	return nil
 }
-
-// offerLog describes the log of a group for a node that is to take it over.
-func (f *Fleet) offerLog(group string) (e handover.Enc) {
-	if oldest, ok := f.router.Logs.Oldest(group); ok {
-		e.Text(fieldGroup, group)
-		e.Uint(fieldOldest, uint64(oldest))
-	}
-	return e
-}
-
-// takeLog copies a log of offerLog, and reports whether it will call done. The fleet's lock is held.
-func (f *Fleet) takeLog(offer []byte, done func()) bool {
-	var group string
-	var oldest grouplog.Position
-	for r := handover.Read(offer); r.Next(); {
-		switch r.Num {
-		case fieldGroup:
-			group = r.Text()
-		case fieldOldest:
-			oldest = grouplog.Position(r.Uint)
-		}
-	}
-	if len(offer) == 0 { // the log had no positions
-		return false
-	}
-	log := f.router.HoldLog(group)
-	if log.Exists() {
-		log.Search(&oldest, done)
-	}
-	return log.Exists()
-}

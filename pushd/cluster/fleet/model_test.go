@@ -111,8 +111,8 @@ func (w *world) replace(clients []*modelClient) {
 	var work sync.WaitGroup
 	work.Go(func() {
 		old.fleet.Release(w.t.Context())
-		if _, lost := old.fleet.HandOn(w.t.Context(), old.IdleUsers); lost > 0 {
-			w.t.Errorf("no node took over the replay buffers of %d users", lost)
+		if !old.fleet.PassOn(w.t.Context()) {
+			w.t.Error("no node has copied the logs")
 		}
 	})
 	for range 10 {
@@ -222,6 +222,10 @@ func (modelGateway) Identify(body []byte) (mark, id uint64) {
 	return uint64(partition.NameOf(true, textOf(body))), 0
 }
 
+func (g modelGateway) Describe(msg slab.Ref, _ string, _ uint64) ([]byte, time.Duration) {
+	return append([]byte("<"), g.n.msgs.Tail(msg)...), 0
+}
+
 func (g modelGateway) Restore(body []byte, _ time.Duration, _, _ string) slab.Ref {
 	msg, tail, _ := g.n.msgs.New(len(textOf(body)), slab.Meta{})
 	copy(tail, textOf(body))
@@ -274,7 +278,7 @@ func (c *modelClient) come(n *modelNode) {
 		if !n.fleet.Announce([]string{"u"}, nil, func(bool) { greet() }) {
 			greet()
 		}
-	} else if n.KnowsPosition(&r) || !n.fleet.Recall(r, back) {
+	} else if !n.fleet.Recall(r, back) {
 		back(&r, nil)
 	}
 }

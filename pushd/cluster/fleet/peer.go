@@ -194,12 +194,18 @@ func (p *peer) take(_ uint32, records link.Records) bool {
 
 func needsGateway(records link.Records) bool {
 	for r, ok := records.Next(); ok; r, ok = records.Next() {
-		if len(r) > 0 && (r[0] == kindOffer || r[0] == kindRetained || r[0] == kindOrder || r[0] == kindRing || routing.NeedsGateway(r)) {
+		if len(r) > 0 && (r[0] == kindRetained || r[0] == kindOrder || r[0] == kindRing || routing.NeedsGateway(r)) {
 			return true
 		}
 	}
 	return false
 }
+
+// A stopping node of release 0.8.0 offers its replay buffers, and waits for a response. This release has no use for them.
+const (
+	kindHandOn byte = 'O'
+	kindTaken  byte = 'T'
+)
 
 func (p *peer) handle(records link.Records, decoded []routing.Record) {
 	for _, record := range decoded {
@@ -214,8 +220,8 @@ func (p *peer) handle(records link.Records, decoded []routing.Record) {
 			}
 		case kindRetained, kindOrder, kindRing:
 			p.f.onCopy(r)
-		case kindOffer, kindTaken:
-			p.onOffer(r)
+		case kindHandOn:
+			p.put([]byte{kindTaken}, true)
 		default:
 			_ = p.f.core.Receive(p.node, record) // the sender's request fails in the end
 		}
@@ -224,6 +230,21 @@ func (p *peer) handle(records link.Records, decoded []routing.Record) {
 
 func (f *Fleet) sortedPeers() []*peer {
 	return slices.SortedFunc(maps.Values(*f.peers.Load()), func(a, b *peer) int { return strings.Compare(a.node, b.node) })
+}
+
+// reachable needs the fleet's lock.
+func (f *Fleet) reachable() []*peer {
+	return slices.DeleteFunc(f.sortedPeers(), func(p *peer) bool { return !f.view.Reaches(p.node) })
+}
+
+// successors returns the reachable nodes. It begins with the next one by name, so that the nodes of a large fleet
+// choose different ones.
+func (f *Fleet) successors() []*peer {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	all := f.reachable()
+	next := max(0, slices.IndexFunc(all, func(p *peer) bool { return p.node > f.Node }))
+	return slices.Concat(all[next:], all[:next])
 }
 
 // Links describes the links to all other nodes, except those that have stopped gracefully.

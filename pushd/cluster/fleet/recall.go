@@ -16,13 +16,12 @@ const (
 	fieldAfter
 	fieldGroup
 	fieldPoll
-	fieldGiven
+	_
 	fieldGroupLog // a query of package grouplog instead
-	fieldOldest   // in an offer: the first position of a group's log
+	_
 	_
 	fieldFollower
 	fieldResumesBroadcasts
-	fieldPositionOf // a standby's query instead
 )
 
 // Fields of the response: the last group messages that the gateway has seen, and the records of a replay.Snapshot.
@@ -38,13 +37,12 @@ func (f *Fleet) Recall(q replay.Request, done func(*replay.Request, *replay.Snap
 	if !f.linked.Load() {
 		return false
 	}
-	f.doSoon(func() { f.recall(&q, done) })
+	f.doSoon(func() { f.recallFrom(q.Gateway(), &q, done) })
 	return true
 }
 
-func (f *Fleet) recall(q *replay.Request, done func(*replay.Request, *replay.Snapshot)) {
-	f.recallFrom(q.Epoch, q, done)
-}
+// ReadSums is described at conn.Others.
+func (f *Fleet) ReadSums() bool { return !f.anyOlder.Load() }
 
 // recallFrom asks the node with an epoch. If that node does not subscribe to the user, it asks all that do.
 func (f *Fleet) recallFrom(epoch string, q *replay.Request, done func(*replay.Request, *replay.Snapshot)) {
@@ -52,7 +50,7 @@ func (f *Fleet) recallFrom(epoch string, q *replay.Request, done func(*replay.Re
 	var held routing.Held
 	f.core.Recall(&routing.Recall{Name: f.userName(q.User), Epoch: epoch, Query: encodeQuery(q),
 		Cut: func() {
-			held = f.heldFor(q)
+			held = f.core.Held(f.userName(q.User), q.Gateway())
 			f.gateway.Add(func() { f.router.Cut(q) })
 		},
 		Done: func(buffers [][]byte, exact bool) {
@@ -118,20 +116,18 @@ func (f *Fleet) readBuffer(buffer []byte) (m *replay.Snapshot, seen []uint64) {
 	return m, seen
 }
 
+// respond reads a log after the messages that have arrived so far.
+func (f *Fleet) respond(t routing.Ticket, read func() []byte) {
+	f.gateway.Add(func() {
+		response := read()
+		f.locked(func() { f.core.ReplayRead(t, response) })
+	})
+}
+
 func (h host) ReadReplay(t routing.Ticket, query []byte) {
-	respond := func(answer func() []byte) {
-		h.gateway.Add(func() {
-			text := answer()
-			h.locked(func() { h.core.ReplayRead(t, text) })
-		})
-	}
-	if r := handover.Read(query); r.Next() && r.Num == fieldPositionOf {
-		respond(func() []byte { return h.positionOf(r.Raw) })
-		return
-	}
 	if log := groupLogQuery(query); log != nil {
 		held := h.heldGroup(grouplog.GroupOf(log))
-		respond(func() []byte {
+		h.respond(t, func() []byte {
 			return h.router.Logs.AnswerHeld(log, h.Epoch, h.answerMax(), held, h.router.Logs.Answer(log, h.Epoch, h.answerMax()))
 		})
 		return
@@ -141,8 +137,8 @@ func (h host) ReadReplay(t routing.Ticket, query []byte) {
 	for _, g := range h.core.LastGroupMessages(h.namesOf(nil, q.Groups)) {
 		seen = append(seen, g.Tag)
 	}
-	held := h.heldFor(&q)
-	respond(func() []byte { return h.writeBuffer(&q, held, seen) })
+	held := h.core.Held(h.userName(q.User), q.Gateway())
+	h.respond(t, func() []byte { return h.writeBuffer(&q, held, seen) })
 }
 
 func (f *Fleet) answerMax() int64 { return min(f.Knobs.Bytes.Get()/2, bufferMax) }
@@ -195,9 +191,6 @@ func encodeQuery(q *replay.Request) []byte {
 	if q.Poll {
 		e.Uint(fieldPoll, 1)
 	}
-	if q.Whole {
-		e.Uint(fieldGiven, 1)
-	}
 	return e
 }
 
@@ -218,8 +211,6 @@ func decodeQuery(query []byte) (q replay.Request) {
 			q.ResumesBroadcasts = true
 		case fieldPoll:
 			q.Poll = true
-		case fieldGiven:
-			q.Whole = true
 		}
 	}
 	return q

@@ -96,7 +96,7 @@ func (p *peer) share() {
 	}
 	round := p.sharing.Add(1)
 	go func() { // ends with the round
-		senders := p.f.takers()
+		senders := p.f.successors()
 		p.sendCopies(round, p.f.copies(0, func(name string, _ int64) bool { return p.sends(name, senders) }))
 	}()
 }

@@ -1,11 +1,13 @@
 package fleet
 
 import (
+	"context"
+	"time"
+
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
-	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -46,7 +48,8 @@ func (s standby) Erase(user string) { s.do(func() { s.core.DropHeld(s.userName(u
 func (s standby) HoldLimits() routing.HoldLimits {
 	k := s.router.Knobs()
 	return routing.HoldLimits{TTL: k.ReplayTTL.Get(), UserMessages: int(k.ReplayMessages.Get()), GroupMessages: int(k.LogMessages.Get()),
-		Bytes: int(s.router.ReplayBytes()), PositionTTL: k.PositionTTL.Get(), PositionBytes: int(k.PositionBytes.Get())}
+		Bytes: int(s.router.ReplayBytes()), PositionTTL: k.PositionTTL.Get(), PositionBytes: int(k.PositionBytes.Get()),
+		CopyBytes: int(s.answerMax())}
 }
 
 func (s standby) Identify(body []byte) (step, id uint64) {
@@ -60,15 +63,7 @@ func (f *Fleet) applyLogChange(c logChange) {
 	case c.ended:
 		f.core.EndOffer(name, f.logPosition(c.position))
 	case f.Knobs.ReplayTTL.Get() > 0:
-		var log, query handover.Enc
-		log.Text(fieldEpoch, f.Epoch)
-		if c.group {
-			log.Text(fieldGroup, c.name)
-		} else {
-			log.Text(fieldUser, c.name)
-		}
-		query.Bytes(fieldPositionOf, log)
-		f.core.Offer(name, query)
+		f.core.Offer(name, c.name)
 	}
 }
 
@@ -76,17 +71,16 @@ func (f *Fleet) logPosition(sum uint64) routing.LogPosition {
 	return routing.LogPosition{Sum: sum, Broadcasts: f.router.Activity.EverSent(grouplog.Broadcasts)}
 }
 
-// positionOf responds to the query of applyLogChange. It returns nil on another node than the one that has written it.
-func (f *Fleet) positionOf(query []byte) []byte {
-	q := decodeQuery(query)
-	group, name := q.User == "", q.User
-	if len(q.Groups) > 0 {
-		name = q.Groups[0]
-	}
-	if sum, ok := f.router.Position(group, name); ok && q.Epoch == f.Epoch {
-		return f.logPosition(sum).Encode()
-	}
-	return nil
+func (s standby) ReadLog(t routing.Ticket, group bool, name string, copied *routing.LogCopy) {
+	s.respond(t, func() []byte {
+		sum, ok := s.router.Recent(group, name, func(msg slab.Ref, step, mark uint64) bool {
+			return copied.Add(step, func() ([]byte, time.Duration) { return s.gateway.Describe(msg, name, mark) })
+		})
+		if !ok {
+			return nil
+		}
+		return copied.EndAt(s.logPosition(sum))
+	})
 }
 
 // offerIfDue offers the logs that have a new standby, or that their standby has lost. The fleet's lock is held.
@@ -95,7 +89,9 @@ func (f *Fleet) offerIfDue() {
 	if due == nil {
 		return
 	}
+	f.offering.Add(1)
 	f.after(0, func() {
+		defer f.offering.Add(-1)
 		if !f.gateway.Begin() {
 			return
 		}
@@ -108,20 +104,35 @@ func (f *Fleet) offerIfDue() {
 	})
 }
 
+// HasStandbys reports whether another node can hold this node's logs.
+func (f *Fleet) HasStandbys() bool { return len(f.successors()) > 0 }
+
+// PassOn waits until other nodes hold this node's logs, and the logs that only this node holds for others.
+// It returns false if ctx has ended before.
+func (f *Fleet) PassOn(ctx context.Context) bool {
+	var passed func() bool
+	f.do(func() { passed = f.passOn() })
+	return passed == nil || f.await(ctx, passed)
+}
+
+// passOn returns the condition of PassOn. Both need the fleet's lock.
+func (f *Fleet) passOn() (passed func() bool) {
+	done := f.core.PassOn()
+	return func() bool {
+		if f.offering.Load() > 0 {
+			return false
+		}
+		f.applyChanges() // the offers of a round that has just ended
+		return done()
+	}
+}
+
 // StandbyOf returns the node that holds the second copy of a user's replay buffer, or "".
 func (f *Fleet) StandbyOf(user string) (node string) {
 	if f.linked.Load() {
 		f.do(func() { node = f.core.StandbyOf(f.userName(user)) })
 	}
 	return node
-}
-
-// heldFor returns the log that this node holds for the position of a request. The fleet's lock is held.
-func (f *Fleet) heldFor(q *replay.Request) routing.Held {
-	if q.Whole {
-		return routing.Held{}
-	}
-	return f.core.Held(f.userName(q.User), q.Epoch)
 }
 
 // heldSnapshot returns nil if a log lacks the position of a request.

@@ -1,7 +1,6 @@
 package fleet
 
 import (
-	"iter"
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/link"
@@ -54,26 +53,12 @@ func (s Stepped) Attach(r *router.Router, g Gateway, t *transit.Meter) {
 	s.setInFleet(true)
 }
 
-// TakeOffer handles a record, and returns true, if the record belongs to HandOn.
-func (s Stepped) TakeOffer(from string, record []byte) bool {
-	if record[0] != kindOffer && record[0] != kindTaken {
-		return false
-	}
-	s.do(func() { (*s.peers.Load())[from].onOffer(record) })
-	return true
-}
-
-// HandOnSteps is HandOn for the idle users. It yields whenever it waits for another node.
-func (s Stepped) HandOnSteps() iter.Seq[struct{}] {
-	return func(yield func(struct{}) bool) {
-		running := true
-		s.handOn(s.router.IdleUsers, func(p *peer) bool {
-			for limit := s.now() + s.offerTimeout(); running && s.now() < limit; running = yield(struct{}{}) {
-				if len(s.offers) > 0 && (<-s.offers).node == p.node {
-					return true
-				}
-			}
-			return false
-		})
+// PassOn starts Fleet.PassOn, and returns a function that reports its end.
+func (s Stepped) PassOn() (ended func() bool) {
+	var passed func() bool
+	s.do(func() { passed = s.passOn() })
+	return func() (ended bool) {
+		s.do(func() { ended = passed() })
+		return ended
 	}
 }

@@ -95,7 +95,7 @@ func (n *Node) Agreed() bool { return n.statuses.agreed() }
 // Recall starts a recall.
 func (n *Node) Recall(c *Recall) { n.recalls.add(c) }
 
-// ReplayRead answers a call of Host.ReadReplay. buffer is nil if this node does not know the position.
+// ReplayRead answers a call of Host.ReadReplay or HoldingHost.ReadLog. buffer is nil if this node does not know the position.
 func (n *Node) ReplayRead(t Ticket, buffer []byte) { n.recalls.replayRead(t, buffer) }
 
 // SetOnline says that a user has their first connection to this node, or has none any more. It
@@ -114,9 +114,11 @@ func (n *Node) SetHolding(host HoldingHost) {
 	n.gateway.held = heldLogs{host: host, messages: map[partition.Name][]HeldMessage{}, expiring: map[time.Duration][]partition.Name{}}
 }
 
-// Offer has the standby hold a name's log, or learn its position again. The standby passes query to Host.ReadReplay
-// on this node, which responds with a LogPosition.
-func (n *Node) Offer(name partition.Name, query []byte) { n.standbys.offer(name, query) }
+// Offer has the standby copy a name's log, or learn its position again. The standby calls HoldingHost.ReadLog with text.
+func (n *Node) Offer(name partition.Name, text string) { n.standbys.offer(name, text) }
+
+// PassOn prepares for the end of this process; see pass_on.go. Call done repeatedly, until it returns true.
+func (n *Node) PassOn() (done func() bool) { return n.passing.begin() }
 
 // EndOffer says that this node no longer has a name's log. The standby keeps its last position.
 func (n *Node) EndOffer(name partition.Name, last LogPosition) { n.standbys.end(name, last) }

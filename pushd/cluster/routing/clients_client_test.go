@@ -13,6 +13,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/testsupport/testdelivery"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
 // client keeps its positions as the client libraries do.
@@ -27,6 +28,7 @@ type client struct {
 
 	pos, groupPos string
 	outdated      bool        // a later message or gap than groupPos had no position
+	staleSum      bool        // the same for the sum in pos, during this connection
 	current       *connection // nil while it is offline
 	history       []*testdelivery.Connection
 }
@@ -56,6 +58,9 @@ func (cl *client) connect(g *gateway) {
 		if cl.positions[group] == "" || cl.stale[group] {
 			unpositioned = append(unpositioned, recordName(true, group))
 		}
+	}
+	if position, _ := wire.ParsePos(cl.pos); cl.positions == nil && (wire.SumOf(position.Epoch) == 0 || cl.staleSum) {
+		unpositioned = cl.assigned()
 	}
 	fds := must(unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_NONBLOCK|unix.SOCK_CLOEXEC, 0))
 	must(unix.Write(fds[0], []byte(request+" HTTP/1.1\r\nHost: simulated\r\n\r\n")))
@@ -142,6 +147,9 @@ func (c *connection) take(line []byte) {
 			cl.stale[group] = frame.Gpos == "" || frame.Type == "gap"
 		}
 	}
+	if frame.Type == "hello" || frame.Type == "gap" {
+		cl.staleSum = frame.Type == "gap"
+	}
 	event := testdelivery.Frame{At: w.Now(), Message: frame.Data, Gap: frame.Type == "gap"}
 	switch frame.Type {
 	case "hello":
@@ -163,6 +171,11 @@ func recordName(group bool, name string) testdelivery.Name {
 	return routing.SimNames(partition.NameOf(group, []byte(name)))[0]
 }
 
+// assigned returns the names that a client resumes with ?gpos=, or else with the sum in its position.
+func (cl *client) assigned() []testdelivery.Name {
+	return []testdelivery.Name{recordName(true, ""), recordName(true, cl.member+cl.followed)}
+}
+
 func (cl *client) record() testdelivery.Client {
 	r := testdelivery.Client{Names: []testdelivery.Name{recordName(false, cl.user)}, Replayed: []testdelivery.Name{recordName(false, cl.user)}}
 	for _, group := range []string{cl.member, cl.subscribed, cl.followed} {
@@ -173,9 +186,7 @@ func (cl *client) record() testdelivery.Client {
 	if cl.subscribed != "" {
 		r.Replayed = append(r.Replayed, recordName(true, cl.subscribed))
 	}
-	for group := range cl.positions {
-		r.Replayed = append(r.Replayed, recordName(true, group))
-	}
+	r.Replayed = append(r.Replayed, cl.assigned()...)
 	for _, c := range cl.history {
 		r.Connections = append(r.Connections, *c)
 	}

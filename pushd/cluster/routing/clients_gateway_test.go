@@ -2,7 +2,6 @@ package routing_test
 
 import (
 	"errors"
-	"iter"
 	"net/netip"
 	"time"
 
@@ -69,11 +68,10 @@ type gateway struct {
 	users       map[string]bool // that have connected so far
 	ticks       int
 	draining    bool
-	stopHandOn  func()
 }
 
 func newGateway(w *workload, p *routing.SimProcess) *gateway {
-	g := &gateway{w: w, process: p, users: map[string]bool{}, stopHandOn: func() {}}
+	g := &gateway{w: w, process: p, users: map[string]bool{}}
 	k, self, clock := w.knobs, p.Self(), reactor.NewClock()
 	g.inbox = w.store.open(g)
 	config := fleet.Config{Node: self.Name, Epoch: self.Epoch, Knobs: k.fleet}
@@ -118,8 +116,7 @@ func (r relay) AddToLane(_ int, task func()) { r.Add(task) }
 
 func (g *gateway) after(d time.Duration, do func()) { g.w.After(d, func() { g.process.Do(do) }) }
 
-func (g *gateway) SetLinks(links map[string]*link.Link)      { g.fleet.SetLinks(links) }
-func (g *gateway) TakeOffer(from string, record []byte) bool { return g.fleet.TakeOffer(from, record) }
+func (g *gateway) SetLinks(links map[string]*link.Link) { g.fleet.SetLinks(links) }
 
 func (g *gateway) Deliver(t routing.Ticket, messages []routing.Message) {
 	for _, m := range messages {
@@ -185,19 +182,14 @@ func (g *gateway) hangUp(c *connection) {
 func (g *gateway) Drain(then func()) {
 	const window = time.Second
 	g.draining = true
-	if !g.fleet.Takes() {
+	if !g.fleet.HasStandbys() {
 		g.shared.Router.End()
 	}
 	for _, c := range g.connections {
 		g.w.After(g.w.upTo(window), func() { c.leave(0) })
 	}
 	g.process.Poll(func() bool { return len(g.connections) == 0 }, func() {
-		var next func() (struct{}, bool)
-		next, g.stopHandOn = iter.Pull(g.fleet.HandOnSteps())
-		g.process.Poll(func() bool {
-			_, waits := next()
-			return !waits
-		}, func() {
+		g.process.Poll(g.fleet.PassOn(), func() {
 			g.shared.Router.End()
 			then()
 		})
@@ -206,7 +198,6 @@ func (g *gateway) Drain(then func()) {
 
 // Stop ends the process. Its clients notice that at once.
 func (g *gateway) Stop() {
-	g.stopHandOn()
 	g.w.forget(g)
 	for len(g.connections) > 0 {
 		g.connections[0].end()

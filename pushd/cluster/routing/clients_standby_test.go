@@ -35,7 +35,9 @@ func newSettled(c *routing.SimCluster, plain func(*routing.SimCluster) routing.S
 		if i >= 6 {
 			w.idle = append(w.idle, cl)
 		}
-		cl.positions, cl.stale = map[string]string{"": "", cl.member: ""}, map[string]bool{}
+		if i%2 == 0 { // the others have one position, like an EventSource
+			cl.positions, cl.stale = map[string]string{"": "", cl.member: ""}, map[string]bool{}
+		}
 		w.clients = append(w.clients, cl)
 	}
 	return w
@@ -97,6 +99,23 @@ func TestSimulatedCrashCostsNoMessageAndNoGap(t *testing.T) {
 		first, count := routing.ClientSeeds()
 		for seed := first; seed < first+count; seed++ {
 			if problems := runCrash(plain, seed, ""); len(problems) > 0 {
+				t.Errorf("seed %d: %s", seed, problems[0])
+			}
+		}
+	})
+}
+
+func TestSimulatedStopsCostAbsentClientsNoMessageAndNoGap(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		plain := workloads()
+		workload := func(c *routing.SimCluster) routing.SimWorkload {
+			w := newSettled(c, plain)
+			w.gapsAreProblems = true
+			return w
+		}
+		first, count := routing.ClientSeeds()
+		for seed := first; seed < first+count; seed++ {
+			if problems := routing.RunStops(seed, workload); len(problems) > 0 {
 				t.Errorf("seed %d: %s", seed, problems[0])
 			}
 		}

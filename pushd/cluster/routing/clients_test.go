@@ -151,7 +151,7 @@ func (w *workload) Act() {
 		w.send(g, false, cl.user)
 	case n < 70:
 		w.send(g, true, cl.subscribed)
-	case n < 74 && w.Seed()%2 == 0: // these messages are not replayed, so they excuse later gaps
+	case n < 74 && w.Seed()%2 == 0:
 		w.send(g, true, cl.member+cl.followed)
 	case n < 80:
 		w.storeFor(g, false, cl.user)

@@ -99,7 +99,7 @@ func (en *entry) publish(from Publisher, messages []Message) (taken int) {
 
 // allItemize is false while a reachable member runs release 0.8.0.
 func (en *entry) allItemize() bool {
-	return !slices.ContainsFunc(en.sorted, func(p *peer) bool { return p != en.self && en.live.has(p.slot) && !p.itemizes })
+	return !slices.ContainsFunc(en.sorted, func(p *peer) bool { return p != en.self && en.live.has(p.slot) && !p.current })
 }
 
 func (en *entry) accept(from Publisher, messages []Message, size int) {

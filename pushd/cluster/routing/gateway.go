@@ -438,7 +438,7 @@ func (gw *gateway) onDeliver(from *peer, b *Batch) {
 		}
 		gw.noteGroupMessage(b.origin, &m, now)
 		if gw.hold(&m, now) && m.To != 0 && !m.Everywhere && !gw.subscribed(m.To) {
-			t.skipped = append(t.skipped, skipped{i, message.Absent})
+			t.skipped = append(t.skipped, skipped{i, gw.heldOutcome(m.To, now)})
 			continue
 		}
 		messages = append(messages, m)

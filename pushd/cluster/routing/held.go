@@ -13,6 +13,9 @@ type HoldingHost interface {
 	HoldLimits() HoldLimits
 	// Identify returns by how much a message advances a position, and the hash of its publisher's ID or 0.
 	Identify(body []byte) (step, id uint64)
+	// ReadLog fills in a copy of one of this node's logs, and leads to a call of Node.ReplayRead. It is ordered like
+	// Host.ReadReplay.
+	ReadLog(t Ticket, group bool, text string, copied *LogCopy)
 }
 
 // HoldLimits can change at any time.
@@ -22,6 +25,7 @@ type HoldLimits struct {
 	Bytes                       int           // of all messages
 	PositionTTL                 time.Duration // after the gateway has ended its log
 	PositionBytes               int           // of those positions
+	CopyBytes                   int           // of the messages in a LogCopy
 }
 
 // Held is the log that a standby has for a name.
@@ -186,30 +190,53 @@ func (gw *gateway) beginCopy(key offerKey) {
 	}
 }
 
-// openCopy completes beginCopy with the gateway's position at the cut.
+// openCopy completes beginCopy with a gateway's own log.
 func (gw *gateway) openCopy(key offerKey, p LogPosition) {
 	asked := gw.held.find(key, copyAsked)
-	if asked == nil {
-		return
-	}
 	asked.head += p.Sum
 	asked.broadcasts = p.Broadcasts
-	head, ended := asked.head, 0
-	for _, c := range gw.held.of(key.name) {
-		if c.isOver() {
-			ended++
-		}
-	}
+	head := asked.head
 	// The gateway may have numbered its log anew because a client needs a gap, so its earlier position must go.
 	gw.removeCopies(key.name, func(c *heldCopy) bool {
 		replaced := c.gateway == key.gateway && (c.state == copyOpen || c.state == copyAbandoned)
-		if c.isOver() && (replaced || ended > endedCopiesMax || c.head == head && !key.name.IsUser()) {
-			ended--
-			return true
-		}
-		return replaced
+		return replaced || c.isOver() && c.head == head && !key.name.IsUser()
 	})
 	gw.held.find(key, copyAsked).state = copyOpen
+	gw.limitEnded(key.name)
+}
+
+// inheritCopies completes beginCopy with the copies of another standby.
+func (gw *gateway) inheritCopies(key offerKey, copies []heldCopy) {
+	h := &gw.held
+	sinceCut := h.find(key, copyAsked).head
+	for _, c := range copies {
+		c.name, c.head = key.name, c.head+sinceCut
+		if !slices.ContainsFunc(h.of(key.name), func(own heldCopy) bool { return own.offerKey == c.offerKey && own.state != copyAsked && own.at(c.head) }) {
+			all, from, _ := h.span(key.name)
+			*all = slices.Insert(*all, from, c)
+			h.count++
+			h.ended++
+		}
+	}
+	gw.removeCopies(key.name, func(c *heldCopy) bool { return c.offerKey == key && c.state == copyAsked })
+	gw.limitEnded(key.name)
+}
+
+// limitEnded drops the positions of a name that have ended first, beyond endedCopiesMax.
+func (gw *gateway) limitEnded(name partition.Name) {
+	if len(gw.held.of(name)) <= endedCopiesMax {
+		return
+	}
+	over := oldestEnded(gw.held.of(name))
+	surplus := over[:max(0, len(over)-endedCopiesMax)]
+	gw.removeCopies(name, func(c *heldCopy) bool { return slices.Contains(surplus, *c) })
+}
+
+// oldestEnded returns the copies whose gateway has no log, in the order of their end.
+func oldestEnded(copies []heldCopy) []heldCopy {
+	over := slices.DeleteFunc(slices.Clone(copies), func(c heldCopy) bool { return !c.isOver() })
+	slices.SortStableFunc(over, func(a, b heldCopy) int { return cmp.Compare(a.endedAt, b.endedAt) })
+	return over
 }
 
 // endCopy keeps a position only if it is the one with which the gateway's log has ended.
@@ -296,8 +323,7 @@ func (gw *gateway) expirePositions(now time.Duration, limits HoldLimits) {
 			return
 		}
 		h.sweepAt = (h.sweepAt + 1) % len(h.copies.ids)
-		over := slices.DeleteFunc(slices.Clone(h.copies.values[h.sweepAt]), func(c heldCopy) bool { return !c.isOver() })
-		slices.SortFunc(over, func(a, b heldCopy) int { return cmp.Compare(a.endedAt, b.endedAt) })
+		over := oldestEnded(h.copies.values[h.sweepAt])
 		for i, c := range over {
 			age := now - time.Duration(c.endedAt)*time.Second
 			crowded := h.ended*heldCopyBytes > limits.PositionBytes && i <= len(over)/4 && age > limits.TTL

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
 // checkRepeat drops a log that has begun after the first copy of a message. Its gateway may only now get the message.
@@ -40,22 +41,56 @@ func (gw *gateway) hold(m *Message, now time.Duration) bool {
 	for i := range copies {
 		copies[i].head += step
 	}
-	if messages == nil {
-		h.expireFrom(m.To, now)
+	gw.keepMessages(m.To, append(messages, HeldMessage{step, now, bytes.Clone(m.Body), id}), heldMessageCost+len(m.Body))
+	return true
+}
+
+// prependMessages adds the messages of a LogCopy that are older than this node's.
+func (gw *gateway) prependMessages(name partition.Name, older []HeldMessage) {
+	own := gw.held.messages[name]
+	if len(own) > 0 {
+		if i := slices.IndexFunc(older, func(m HeldMessage) bool { return m.Step == own[0].Step }); i >= 0 {
+			older = older[:i]
+		}
 	}
-	messages = append(messages, HeldMessage{step, now, bytes.Clone(m.Body), id})
-	h.messages[m.To] = messages
-	h.bytes += heldMessageCost + len(m.Body)
+	all := slices.Concat(older, own)
+	for i := min(len(older), len(all)-1); i > 0; i-- { // the times are from two clocks, and must stay in order
+		all[i-1].At = min(all[i-1].At, all[i].At)
+	}
+	if len(older) > 0 {
+		gw.keepMessages(name, all, sizeOf(older))
+	}
+}
+
+// keepMessages replaces the messages of a log, which have grown by some bytes, and applies the limits.
+func (gw *gateway) keepMessages(name partition.Name, messages []HeldMessage, grown int) {
+	h := &gw.held
+	if h.messages[name] == nil {
+		h.expireFrom(name, messages[0].At)
+	}
+	h.messages[name] = messages
+	h.bytes += grown
 	limits := h.host.HoldLimits()
 	most := limits.GroupMessages
-	if m.To.IsUser() {
+	if name.IsUser() {
 		most = limits.UserMessages
 	}
-	gw.dropMessages(m.To, len(messages)-most)
+	gw.dropMessages(name, len(messages)-most)
 	if h.bytes > limits.Bytes {
 		gw.evictHeld(limits.Bytes - limits.Bytes/evictedShare)
 	}
-	return true
+}
+
+// heldOutcome is the result of a message that only a held log has taken. It counts as kept while a user whose node has
+// ended may come back for it.
+func (gw *gateway) heldOutcome(name partition.Name, now time.Duration) message.Outcome {
+	awaited := func(c heldCopy) bool {
+		return c.state == copyAbandoned && c.endedAt > seconds(now-gw.held.host.HoldLimits().TTL)
+	}
+	if name.IsUser() && slices.ContainsFunc(gw.held.of(name), awaited) {
+		return message.Kept
+	}
+	return message.Absent
 }
 
 func hasID(messages []HeldMessage, id uint64, since time.Duration) bool {

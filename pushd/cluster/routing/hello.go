@@ -2,6 +2,7 @@ package routing
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
@@ -11,11 +12,16 @@ import (
 type greeting struct {
 	greeted    bool          // its hello has arrived, and has stated its epoch: the keepers may be down
 	tooOld     bool          // its last hello was that of a release before build.Oldest
-	itemizes   bool          // it knows Batch.Itemized, which release 0.8.0 does not
+	current    bool          // it is newer than release 0.8.0, which knows neither Batch.Itemized nor standbys
 	unmet      bool          // it may still rely on the subscriptions of this node's previous process
 	upgradedAt time.Duration // when its successor process responded
 
 	firstHello, helloSent, helloReceived uint64 // serials
+}
+
+// AnyOlder reports whether a member runs release 0.8.0.
+func (n *Node) AnyOlder() bool {
+	return slices.ContainsFunc(n.sorted, func(p *peer) bool { return p != n.self && p.greeted && !p.current })
 }
 
 // hello is the record with which a node starts over with a member.
@@ -25,7 +31,7 @@ type hello struct {
 	epoch       string
 	outnumbered bool   // see peer
 	shared      []byte // a partition.Set
-	itemizes    bool
+	current     bool
 }
 
 // readHello fails for the hello of a release before build.Oldest, which is shorter.
@@ -38,7 +44,7 @@ func readHello(r *reader, now time.Duration) hello {
 	h.shared = r.Bytes()
 	r.Bool()
 	r.Bool()
-	h.itemizes = r.More() && r.Bool()
+	h.current = r.More() && r.Bool()
 	return h
 }
 
@@ -57,7 +63,7 @@ func (n *Node) greet(p *peer) {
 	w.bytes(n.sharing.ownBytes())
 	w.bool(true) // release 0.8.0 takes a node without these two flags for an older one
 	w.bool(true)
-	w.bool(true) // see greeting.itemizes
+	w.bool(true) // see greeting.current
 	n.send(p, w, true)
 	n.statuses.greet(p)
 	p.outage, p.outnumbered = outage{}, false
@@ -85,7 +91,7 @@ func (n *Node) onHello(from *peer, r *reader) {
 		n.isolation.noteOutnumbered(from, h.outage)
 	}
 	n.setEpoch(from, h.epoch)
-	from.greeted, from.itemizes = true, h.itemizes
+	from.greeted, from.current = true, h.current
 	n.sharing.merge(h.shared)
 	n.losses.markOutdated(from, h.outage)
 	from.outdated = outage{}

@@ -31,7 +31,7 @@
 //   - pace.go collects changes of membership, for up to 1.5 s above ten nodes.
 //   - agreement.go and status.go agree on owners while the members' lists differ.
 //   - recall.go, repeats.go and replay/imported.go fetch a replay buffer at one point in the user's order.
-//   - standby.go, holder.go and held.go keep a second copy of each replay log.
+//   - standby.go, holder.go and held.go keep a second copy of each replay log, and pass_on.go empties a node that leaves.
 //   - online.go and backup.go generate the fleet-wide online events.
 //   - presence.go merges the member lists, of which each gateway keeps a copy (package roster).
 package routing
@@ -102,6 +102,7 @@ type Node struct {
 	owner     owner
 	backups   backups
 	online    onlineUsers
+	passing   passing
 	standbys  standbys
 	holder    holder
 	recalls   recalls
@@ -130,8 +131,9 @@ func New(name, epoch string, seed uint64, v *view.View, host Host) *Node {
 	n.backups = backups{peers: ps, online: &n.online, copies: map[string]*userCopy{}}
 	n.online = onlineUsers{peers: ps, gateway: &n.gateway, requests: &n.requests, routes: &n.routes,
 		online: map[string]struct{}{}, turns: map[string]*turn{}}
+	n.passing = passing{peers: ps, standbys: &n.standbys, gateway: &n.gateway, requests: &n.requests}
 	n.standbys = standbys{peers: ps, routes: &n.routes, statuses: &n.statuses}
-	n.holder = holder{peers: ps, gateway: &n.gateway, recalls: &n.recalls, queued: map[offerKey]bool{}, asking: map[offerKey]bool{}, offered: map[uint32]bool{}}
+	n.holder = holder{peers: ps, gateway: &n.gateway, recalls: &n.recalls, queued: map[offerID]bool{}, asking: map[offerKey]*offer{}, offered: map[uint32]bool{}}
 	n.recalls = recalls{peers: ps, isolation: &n.isolation, gateway: &n.gateway, requests: &n.requests, routes: &n.routes,
 		active: map[uint64]*Recall{}, uncut: map[partition.Name][]*Recall{}}
 	n.isolation = isolation{peers: ps, gateway: &n.gateway, routes: &n.routes}

@@ -15,7 +15,7 @@ import (
 type Recall struct {
 	Name  partition.Name // subscribed by this node
 	Epoch string         // of the client's position
-	Query []byte         // for Host.ReadReplay on the other gateways
+	Query []byte         // for Host.ReadReplay on the other gateways; must not begin with 0
 
 	// Cut is called at that point. It is called again if the request is repeated.
 	Cut func()

@@ -33,6 +33,7 @@ const (
 	kindOffer       byte = 'a' // entries for a standby; see offerHold
 	kindNotHeld     byte = 'b' // partitions whose names the gateway must offer again
 	kindRelieve     byte = 'c' // partitions that have another standby now
+	kindFence       byte = 'f' // serial; is answered when the standby has copied the logs of all earlier offers
 	kindOnlyHeld    byte = 'd' // subscribed names that have no receiver on the sender, which is their standby
 )
 
@@ -140,11 +141,17 @@ func (n *Node) handle(from *peer, record Record) error {
 		n.standbys.onNotHeld(r)
 	case kindRelieve:
 		n.holder.onRelieve(from, r)
+	case kindFence:
+		n.holder.onFence(from, r)
 	case kindOnlyHeld:
 		n.owner.onOnlyHeld(from, r)
 	case kindRead:
 		n.gateway.sendGaps()
-		n.host.ReadReplay(Ticket{from: from, serial: r.Uint()}, r.Bytes())
+		if t, query := (Ticket{from: from, serial: r.Uint()}), r.Bytes(); isCopyQuery(query) {
+			n.holder.onCopyQuery(t, query)
+		} else {
+			n.host.ReadReplay(t, query)
+		}
 	}
 	if r.Failed() {
 		return ErrRecord

@@ -104,7 +104,7 @@ func (c *cluster) every(interval time.Duration, do func() bool) {
 }
 
 func (c *cluster) start(m *machine) {
-	m.run = &run{machine: m, epoch: fmt.Sprint(c.rand.Uint32())}
+	m.run = &run{machine: m, epoch: fmt.Sprintf("e%09x", c.rand.Uint32())}
 	m.keepersAt = 0
 	c.startProcess(m, nil)
 }
@@ -235,9 +235,6 @@ func (p *process) dial(to *machine) *link.Stepped {
 			for record, ok := records.Next(); ok; record, ok = records.Next() {
 				c.reach("bounce", record[0] == kindBounce)
 				c.reach("markers sent", record[0] == kindMarkers)
-				if p.clients.TakeOffer(to.name, record) {
-					continue
-				}
 				decoded := Decode(record)
 				if decoded.kind == kindPublish {
 					c.noteOwner(p, decoded.batch)

@@ -17,7 +17,6 @@ type receivers struct{ p *process }
 
 func (receivers) ReadReplay(Ticket, []byte)      {}
 func (receivers) SetLinks(map[string]*link.Link) {}
-func (receivers) TakeOffer(string, []byte) bool  { return false }
 func (receivers) Tick()                          {}
 func (receivers) Settle()                        {}
 func (receivers) Drain(then func())              { then() }

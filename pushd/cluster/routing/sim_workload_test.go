@@ -23,8 +23,6 @@ type SimGateway interface {
 	Missed(func(partition.Name) bool)
 	ReadReplay(Ticket, []byte)
 	SetLinks(map[string]*link.Link)
-	// TakeOffer reports whether it has handled a record that is not for the Node.
-	TakeOffer(from string, record []byte) bool
 	Tick()
 	// Settle does the work that earlier calls have caused.
 	Settle()
@@ -239,6 +237,16 @@ func RunCrash(seed uint64, bug string, workload func(*cluster) SimWorkload) []st
 		c.bug = StandbyBugs()[bug]
 		return workload(c)
 	}).problems
+}
+
+// RunStops restarts all nodes gracefully, one after the other, and returns the problems.
+func RunStops(seed uint64, workload func(*cluster) SimWorkload) []string {
+	r := rand.New(rand.NewPCG(seed, 7))
+	s := script{seed: seed, nodes: 2 + r.IntN(2), publishers: "all"}
+	for node := range s.nodes {
+		s.faults = append(s.faults, fault{at: time.Duration(2+6*node) * time.Second, length: 3 * time.Second, kind: "restart", node: node})
+	}
+	return s.simulateWith(workload).problems
 }
 
 // StandbyBugs disable one mechanism of the standbys each.

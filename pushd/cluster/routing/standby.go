@@ -10,10 +10,10 @@ import (
 // A gateway's replay logs end with its process, so another node, the standby, holds a second copy of each.
 // The standby is the name's owner, which gets the messages anyway. If the gateway is the owner, it is the next node.
 //
-// The gateway only offers the name (this file). The standby subscribes to it, and learns the gateway's position with a
-// recall (holder.go). From then on both add the same step for each message (held_messages.go). So no login or delivery waits
-// for the standby, and no message is ever copied. A position is a sum of steps: if the two logs differ, the standby
-// does not know the client's position, and the client gets a gap.
+// The gateway only offers the name (this file). The standby subscribes to it, and copies the log with a recall (holder.go
+// and log_copy.go). From then on both add the same step for each message (held_messages.go). So no login or delivery waits
+// for the standby. A position is a sum of steps: if the two logs differ, the standby does not know the client's position,
+// and the client gets a gap. The same offer serves a login, and a node that joins, stops, crashes or returns.
 
 // standbys is the gateway's side: it chooses the standby of each partition, and offers it the names.
 type standbys struct {
@@ -39,8 +39,9 @@ const (
 
 // The entries of an offer record.
 const (
-	offerHold = iota // name, query
+	offerHold = iota // name, its text
 	offerEnd         // name, LogPosition
+	offerPass        // name; see pass_on.go
 )
 
 // LogPosition describes a gateway's log to its standby.
@@ -49,12 +50,9 @@ type LogPosition struct {
 	Broadcasts bool   // the gateway may have had a broadcast
 }
 
-// Encode returns the gateway's response to the query of Node.Offer.
-func (p LogPosition) Encode() []byte {
-	var w writer
+func (p LogPosition) write(w *writer) {
 	w.hash(p.Sum)
 	w.bool(p.Broadcasts)
-	return w
 }
 
 func readLogPosition(r *reader) LogPosition { return LogPosition{r.Fixed64(), r.Bool()} }
@@ -66,15 +64,15 @@ func (sb *standbys) of(name partition.Name) *peer {
 	return nil
 }
 
-func (sb *standbys) offer(name partition.Name, query []byte) {
+func (sb *standbys) offer(name partition.Name, text string) {
 	if p := sb.beginEntry(offerHold, name); p != nil {
-		p.offers.bytes(query)
+		p.offers.text(text)
 	}
 }
 
 func (sb *standbys) end(name partition.Name, last LogPosition) {
 	if p := sb.beginEntry(offerEnd, name); p != nil {
-		p.offers = append(p.offers, last.Encode()...)
+		last.write(&p.offers)
 	}
 }
 
@@ -161,7 +159,7 @@ func (sb *standbys) choose(all bool) {
 	others := make([]bool, len(sb.sorted))
 	var usable set
 	for i, p := range sb.sorted {
-		others[i] = p != sb.self && p.greeted && sb.statuses.eligible(p)
+		others[i] = p != sb.self && p.greeted && p.current && sb.statuses.eligible(p)
 		usable.put(p.slot, others[i])
 	}
 	local := rt.residentsAmong(others)
@@ -197,6 +195,11 @@ func (sb *standbys) choose(all bool) {
 	for _, g := range left.groups {
 		sb.sendPartitions(g.peer, kindRelieve, g.items)
 	}
+}
+
+// steady reports whether the standbys suit the members, and have been offered all names.
+func (sb *standbys) steady() bool {
+	return sb.due == nil && (sb.checkedAt == sb.revision || sb.unmet > 0)
 }
 
 // lacking reports whether the logs have no standby, because no other node can be one.

@@ -17,15 +17,14 @@ type holdingNode struct {
 func (h holdingNode) HoldLimits() HoldLimits          { return *h.limits }
 func (holdingNode) Identify([]byte) (step, id uint64) { return 1, 0 }
 
-func (h holdingNode) ReadReplay(t Ticket, _ []byte) {
-	h.later(func() { h.ReplayRead(t, LogPosition{Sum: 1000}.Encode()) })
+func (h holdingNode) ReadLog(t Ticket, _ bool, _ string, copied *LogCopy) {
+	h.later(func() { h.ReplayRead(t, copied.EndAt(LogPosition{Sum: 1000})) })
 }
 
 func newHoldingWorld(t *testing.T, nodes int) (*world, *HoldLimits) {
 	w := newWorld(t, 1, nodes)
-	limits := &HoldLimits{TTL: 10 * time.Second, UserMessages: 32, GroupMessages: 1000, Bytes: 1 << 20, PositionTTL: 5 * time.Minute, PositionBytes: 1 << 20}
+	limits := &HoldLimits{TTL: 10 * time.Second, UserMessages: 32, GroupMessages: 1000, Bytes: 1 << 20, PositionTTL: 5 * time.Minute, PositionBytes: 1 << 20, CopyBytes: 1 << 20}
 	for _, n := range w.nodes {
-		n.peers.host = holdingNode{n, limits}
 		n.SetHolding(holdingNode{n, limits})
 	}
 	w.run(2 * silence)
@@ -37,7 +36,7 @@ func protect(t *testing.T, n *simNode, name partition.Name) *simNode {
 	t.Helper()
 	n.connect(name)
 	n.w.run(50 * time.Millisecond)
-	n.do(func() { n.Offer(name, nil) })
+	n.do(func() { n.Offer(name, "") })
 	n.w.run(2 * TickEvery)
 	for _, other := range n.w.nodes {
 		if other != n && other.self.Name == n.StandbyOf(name) && other.Held(name, n.self.Epoch).Heads != nil {
@@ -132,5 +131,47 @@ func TestStandbyOfAPinnedNameIsInItsRegion(t *testing.T) {
 		if us, eu := w.nodes[0].StandbyOf(user(i).In(0)), w.nodes[2].StandbyOf(user(i).In(1)); us != w.nodes[1].self.Name || eu != "" {
 			t.Fatalf("the standbys are %q and %q", us, eu)
 		}
+	}
+}
+
+func TestStoppingStandbyPassesOnTheLogsThatOnlyItHolds(t *testing.T) {
+	w, limits := newHoldingWorld(t, 3)
+	n, name := w.nodes[0], user(1)
+	standby := protect(t, n, name)
+	n.do(func() { n.EndOffer(name, LogPosition{Sum: 1000}) })
+	w.run(2 * time.Second)
+	n.send(name, 0)
+	w.run(time.Second)
+
+	var done func() bool
+	standby.do(func() {
+		standby.SetOwning(false)
+		done = standby.PassOn()
+	})
+	passed := false
+	for range 100 {
+		standby.do(func() {
+			standby.OffersDue() // it has no logs of its own
+			passed = passed || done()
+		})
+		w.run(50 * time.Millisecond)
+	}
+	holders := func() (count int) {
+		for _, other := range w.nodes {
+			if held := other.Held(name, n.self.Epoch); other != standby && held.Heads != nil {
+				count++
+				if len(held.Messages) != 1 || held.Heads[0] != 1001 {
+					t.Errorf("the next standby has %+v", held)
+				}
+			}
+		}
+		return count
+	}
+	if !passed || holders() != 1 {
+		t.Fatalf("passed: %t, holders: %d", passed, holders())
+	}
+	w.run(limits.TTL)
+	if holders() != 0 {
+		t.Error("the position has outlived the message that its client lacks")
 	}
 }

@@ -15,6 +15,7 @@ type Stats struct {
 
 	HeldLogs, HeldBytes int  // that this node holds as a standby
 	NoStandby           bool // no other node can hold this node's logs
+	Copying             bool // this node has logs to offer, or to copy as a standby
 }
 
 // Stats returns the current values.
@@ -24,7 +25,7 @@ func (n *Node) Stats() (s Stats) {
 	n.routes.report(&s)
 	n.losses.report(&s)
 	n.gateway.report(&s)
-	s.NoStandby = n.standbys.lacking()
+	s.NoStandby, s.Copying = n.standbys.lacking(), !n.standbys.steady() || len(n.holder.queue)+len(n.holder.asking) > 0
 	return s
 }
 

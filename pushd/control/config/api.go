@@ -73,7 +73,7 @@ func apiKeys() []key {
 			Value: settings.Toggle(func(c *Config) *bool { return &c.API.OnClientPort })},
 		{Name: "health", Flag: "health", Group: groupAPI, Arg: "IP:PORT", Help: "address for /healthz, /readyz and /metrics, without authentication; off by default",
 			Value: settings.Addr(func(c *Config) *string { return &c.Health })},
-		{Name: "hosts", Flag: "host", Group: groupAPI, Arg: "NAME", Help: "additional DNS name that --private and --health accept, besides IP addresses and local names; repeatable",
+		{Name: "hosts", Flag: "host", Group: groupAPI, Arg: "NAME", Help: "additional DNS name that --private accepts, besides IP addresses and local names; repeatable",
 			Value: settings.Hosts(func(c *Config) *[]string { return &c.Hosts })},
 	}
 }

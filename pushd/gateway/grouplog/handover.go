@@ -87,18 +87,8 @@ func (s *Set) TakeOver(record []byte, in *slab.Incoming) error {
 		if err != nil {
 			return err
 		}
-		l.entries = append(l.entries, entry{Position(e[1]), msg, uint32(e[2])})
+		l.entries = append(l.entries, entry{pos: Position(e[1]), msg: msg, at: uint32(e[2])})
 		l.account(l.cost(msg))
 	}
 	return nil
-}
-
-// Oldest returns the position before the oldest message of a group's log.
-func (s *Set) Oldest(group string) (Position, bool) {
-	log := s.Of([]byte(group))
-	if !log.Exists() {
-		return 0, false
-	}
-	_, p, ok := log.Start(0)
-	return p, ok
 }

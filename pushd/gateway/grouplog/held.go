@@ -27,15 +27,25 @@ func (l *activeLog) renumbered() {
 	}
 }
 
-// Head returns the newest position of a group's log, if it has positions.
-func (s *Set) Head(group string) (Position, bool) {
+// Recent returns the newest position of a group's log, if it has positions. It calls f with the messages that lead
+// there, the newest first, until f returns false. They end at a local message. f must not use the set.
+func (s *Set) Recent(group string, f func(msg slab.Ref, step uint64) bool) (head Position, ok bool) {
 	log := s.Of([]byte(group))
 	if !log.Exists() {
 		return 0, false
 	}
 	l := log.lock()
 	defer l.unlock()
-	return l.positionAt(l.head), l.agreed && !l.dropped
+	if !l.agreed || l.dropped {
+		return 0, false
+	}
+	for i := l.head; i > l.first(); i-- {
+		step := l.positionAt(i) - l.positionAt(i-1)
+		if step <= localStepMax || !f(l.entries[i-l.first()-1].msg, uint64(step)) {
+			break
+		}
+	}
+	return l.positionAt(l.head), true
 }
 
 // GroupOf returns the group of a query.
@@ -71,7 +81,7 @@ func (s *Set) AnswerHeld(encoded []byte, epoch string, bytesMax int64, held *Hel
 	}
 	q := decodeQuery(encoded)
 	head, found := held.best(q.wants)
-	if a := decodeAnswer(own); a != nil && !a.busy && a.found >= found {
+	if a := decodeAnswer(own); a != nil && !a.busy && (a.found > found || a.found == found && (found == 0 || a.count >= len(held.Messages))) {
 		return own
 	}
 	var e handover.Enc
@@ -87,7 +97,7 @@ func (s *Set) AnswerHeld(encoded []byte, epoch string, bytesMax int64, held *Hel
 		if msg == 0 {
 			break
 		}
-		record := s.encodeMessage(entry{base, msg, s.Clock() - uint32(m.Age.Milliseconds())})
+		record := s.encodeMessage(entry{pos: base, msg: msg, at: s.Clock() - uint32(m.Age.Milliseconds())})
 		s.Messages.Release(msg)
 		bytesMax -= int64(len(record))
 		if bytesMax < 0 {

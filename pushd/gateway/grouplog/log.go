@@ -25,7 +25,17 @@ type entry struct {
 	pos Position // after the message
 	msg slab.Ref
 	at  uint32 // ms clock
+	// order tells apart the messages of one millisecond, in all logs. It is 0 for a message from another process.
+	order uint32
 }
+
+// Arrival orders the messages of all logs of a node.
+type Arrival uint64
+
+func (e entry) arrival() Arrival { return Arrival(e.at)<<32 | Arrival(e.order) }
+
+// Before is right across the wrap of the clock.
+func (a Arrival) Before(b Arrival) bool { return int64(a-b) < 0 }
 
 // entryCost is added to a message's bytes for its head and its entry.
 const entryCost = 64
@@ -152,7 +162,7 @@ func (log Log) Append(msg slab.Ref, mark uint64, receives func(loop int) bool) (
 		msg = stamped
 	}
 	messages.Retain(msg, 1)
-	l.entries = append(l.entries, entry{pos, msg, l.set.Clock()})
+	l.entries = append(l.entries, entry{pos, msg, l.set.Clock(), l.set.appended.Add(1)})
 	l.head++
 	for loop := range l.walked {
 		if !receives(loop) {

@@ -48,6 +48,16 @@ func Stamped(tail []byte) bool {
 	return bytes.HasPrefix(tail, []byte(stampKey)) && len(tail) > stampLen
 }
 
+// StampOf returns the position in the tail of a message, if it has one.
+func StampOf(tail []byte) (Position, bool) {
+	var b [8]byte
+	if !Stamped(tail) {
+		return 0, false
+	}
+	_, err := hex.Decode(b[:], tail[len(stampKey):][:positionLen])
+	return Position(binary.BigEndian.Uint64(b[:])), err == nil
+}
+
 func unstamped(tail []byte) []byte {
 	if Stamped(tail) {
 		return tail[stampLen:]

@@ -36,8 +36,9 @@ type search struct {
 }
 
 type request struct {
-	want *Position
-	done func()
+	want  *Position
+	older bool // see SearchOlder
+	done  func()
 }
 
 // round is a search for the requests that were waiting when it began.
@@ -58,9 +59,14 @@ const (
 
 // Search calls done when the log has positions, and has the position want if another gateway knows
 // it. want may be nil. done must not wait, and may be called before Search returns.
-func (log Log) Search(want *Position, done func()) {
+func (log Log) Search(want *Position, done func()) { log.search(request{want: want, done: done}) }
+
+// SearchOlder is like Search for a log that has positions. It copies the older messages that other nodes have.
+func (log Log) SearchOlder(done func()) { log.search(request{older: true, done: done}) }
+
+func (log Log) search(q request) {
 	l := log.lock()
-	l.waiting = append(l.waiting, request{want, done})
+	l.waiting = append(l.waiting, q)
 	idle := !l.searching
 	l.searching = true
 	if l.unlock(); idle {
@@ -96,9 +102,24 @@ func (l *activeLog) missing(r *round) (wants []uint64) {
 	return wants
 }
 
+func (r *round) wantsOlder() bool {
+	return slices.ContainsFunc(r.requests, func(q request) bool { return q.older })
+}
+
+// lacks reports whether another log that has some of the wanted positions is worth a copy.
+func (l *activeLog) lacks(r *round, a *answer) bool {
+	if len(l.missing(r)) > 0 && (a.found > 1 || !r.wantsOlder()) {
+		return true
+	}
+	return r.wantsOlder() && a.head == l.cutPos && Index(a.count) > l.cut-min(l.cut, l.first())
+}
+
 func (l *activeLog) ask(r *round) {
 	l.lock()
 	q := query{from: r.from, wants: l.missing(r)}
+	if r.wantsOlder() && l.agreed { // a log with the older messages has the oldest position of this one
+		q.wants = append(q.wants, uint64(l.base))
+	}
 	needed := !l.dropped && (!l.agreed || len(q.wants) > 0)
 	if needed {
 		q.group = l.name()
@@ -172,7 +193,7 @@ func (l *activeLog) decide(r *round, answers [][]byte, exact bool) (pause time.D
 	case best == nil:
 	case !l.agreed && best.count == 0: // there is nothing to copy
 		l.adopt(best)
-	case best.found > 0 && !copying && len(l.missing(r)) > 0:
+	case best.found > 0 && !copying && l.lacks(r, best):
 		r.from = best.epoch
 		return 0, true
 	case best.found > 0 && copying || !l.agreed:

@@ -65,6 +65,8 @@ type Set struct {
 	count atomic.Int64
 	bytes atomic.Int64
 
+	appended atomic.Uint32 // see entry.order
+
 	sizes   sizeClasses
 	changes handover.Changes
 

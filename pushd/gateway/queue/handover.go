@@ -15,6 +15,9 @@ func (s *Set) HandOver(q *Q, c *handover.Conn, out *slab.Outgoing) {
 	}
 	for n := s.Head(q); n != nil; n = s.After(n) {
 		c.Queue = append(c.Queue, handover.Queued{Msg: out.Name(n.Msg), Seq: n.Seq, Pos: n.Pos, At: n.At})
+		if n.Sum != 0 {
+			c.Sums = append(append(c.Sums, make([]uint64, len(c.Queue)-1-len(c.Sums))...), n.Sum)
+		}
 	}
 	if w := s.Window(q); w != nil {
 		service := &s.Cols.Service[q.win]
@@ -46,7 +49,7 @@ func (s *Set) TakeOver(q *Q, slot uint32, c *handover.Conn, in *slab.Incoming, n
 	if c.DropWhy != "" {
 		q.why, _ = push.ParseDropReason(c.DropWhy)
 	}
-	for _, w := range c.Queue {
+	for at, w := range c.Queue {
 		msg, err := in.Ref(w.Msg)
 		if err != nil {
 			return err
@@ -57,6 +60,9 @@ func (s *Set) TakeOver(q *Q, slot uint32, c *handover.Conn, in *slab.Incoming, n
 			continue
 		}
 		s.push(q, i, Node{Msg: msg, Seq: w.Seq, Pos: w.Pos, At: w.At, Len: s.msgs.Meta(msg).Len})
+		if at < len(c.Sums) {
+			s.SetSum(q, c.Sums[at])
+		}
 	}
 	if len(c.Windows) >= 15 && s.newWindow(q, slot, nowMS) {
 		w := &s.Cols.Win[q.win]

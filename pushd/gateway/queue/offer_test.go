@@ -13,8 +13,8 @@ func TestRecordsStaySmall(t *testing.T) {
 	if n := unsafe.Sizeof(Q{}); n != 40 {
 		t.Errorf("Q is %d bytes; its comment says 40", n)
 	}
-	if n := unsafe.Sizeof(Node{}); n != 24 {
-		t.Errorf("Node is %d bytes; its comment says 24", n)
+	if n := unsafe.Sizeof(Node{}); n != 32 {
+		t.Errorf("Node is %d bytes; its comment says 32", n)
 	}
 }
 

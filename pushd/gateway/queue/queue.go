@@ -44,7 +44,7 @@ func (q *Q) firm() (n int) {
 // Why is the reason of the latest drop.
 func (q *Q) Why() push.DropReason { return q.why }
 
-// Node is one message waiting, 24 bytes.
+// Node is one message waiting, 32 bytes.
 type Node struct {
 	next uint32
 	Msg  slab.Ref
@@ -52,6 +52,7 @@ type Node struct {
 	Pos  uint32
 	At   uint32 // ms clock when it was offered
 	Len  uint32 // bytes of the tail
+	Sum  uint64 // see wire.Frame
 }
 
 // Set holds the queues of one loop.
@@ -118,6 +119,9 @@ func (s *Set) Offer(q *Q, slot uint32, msg slab.Ref, pos, now uint32) push.DropR
 	s.push(q, i, Node{Msg: msg, Seq: q.Seq, Pos: pos, At: now, Len: m.Len})
 	return push.DropNone
 }
+
+// SetSum sets Node.Sum of the message that Offer has just accepted.
+func (s *Set) SetSum(q *Q, sum uint64) { s.nodes[q.tail].Sum = sum }
 
 // push puts node i at the end.
 func (s *Set) push(q *Q, i uint32, n Node) {

@@ -11,7 +11,6 @@ type absence struct {
 
 	remote bool   // the client was on another node
 	sentAt uint32 // the last fan-out on that node
-	lostAt uint32 // the last gap for all clients of that node
 }
 
 func (b Buffer) isIdle() bool { return b.shard.idle.contains(b.index) }
@@ -84,7 +83,7 @@ func (b Buffer) endAbsence(q *Resume, wasIdle bool) {
 // dropHolesUpTo frees the holes and segments that the user's only client has passed.
 func (b Buffer) dropHolesUpTo(pos uint32) {
 	const tolerated = 2 // so few holes are not worth the messages before them
-	if isAfter(pos, b.pos) || len(b.shard.aliases[b.index]) > 0 {
+	if isAfter(pos, b.pos) {
 		return
 	}
 	for b.count > 0 {
@@ -106,7 +105,7 @@ func (b Buffer) SetPolled(number uint64) { b.polled = number }
 func (b Buffer) NoteDrops(n uint32) { b.shard.dropped[b.index] = n }
 
 // MarkIncomplete records that a client gets positions although it may not be in the groups that its user follows.
-// The mark moves with the buffer, to the next process or to another node.
+// The mark moves with the buffer to the next process.
 func (b Buffer) MarkIncomplete() { b.shard.incomplete[b.index] = true }
 
 func (b Buffer) isIncomplete() bool { return b.shard.incomplete[b.index] }

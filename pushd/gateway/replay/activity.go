@@ -13,7 +13,7 @@ const buckets = 1024
 
 // Activity records the fan-outs of a node: its broadcasts and its messages to groups.
 //
-// A fan-out is not replayed, unless the client has a position in its log. Instead, a returning client gets
+// A fan-out is not replayed, unless the client has a position in its log. Otherwise, a returning client gets
 // a gap if there was a fan-out while it may have been disconnected. The clock decides that for a broken connection.
 // A polling client is disconnected for less than a clock tick, so fan-outs are also numbered.
 //
@@ -56,7 +56,7 @@ type bucket struct {
 // NewActivity returns an empty record. In a fleet, a node gets a group's messages until ttl after its last member left.
 func NewActivity(groups *grouptable.Table, loops int, clock func() uint32, ttl interface{ Get() time.Duration }, inFleet bool) *Activity {
 	return &Activity{clock: clock, ttl: ttl, inFleet: inFleet, secret: keyed.New(), queued: make([][buckets]atomic.Int32, loops),
-		watches: watches{groups: groups, byRow: grouptable.Column[watch](groups, 1), adopted: map[grouptable.Row][]adoptedWatch{}}}
+		watches: watches{groups: groups, byRow: grouptable.Column[watch](groups, 1)}}
 }
 
 // Key identifies the bucket of a group, or of broadcasts if the name is empty. It is never 0.

@@ -236,7 +236,6 @@ func (b Buffer) Delete() {
 		s.start = b.pos + 1
 	}
 	s.idle.remove(b.index)
-	delete(s.aliases, b.index)
 	delete(s.incomplete, b.index)
 	delete(s.dropped, b.index)
 	delete(s.arrivals, b.index)

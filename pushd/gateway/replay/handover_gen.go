@@ -36,11 +36,6 @@ func (r *Record) Append(e *handover.Enc) {
 		r.arrival.appendList(e, 17)
 	}
 	e.Bool(19, r.incomplete)
-	for i := range r.aliases {
-		var nested handover.Enc
-		r.aliases[i].Append(&nested)
-		e.Bytes(12, nested)
-	}
 	e.List(7, r.ids...)
 	e.List(21, r.skews...)
 }
@@ -75,9 +70,6 @@ func (r *Record) Decode(record []byte) (err error) {
 			r.arrival.decodeList(&f)
 		case 19:
 			r.incomplete = f.Uint != 0
-		case 12:
-			r.aliases = append(r.aliases, aliasRecord{})
-			err = cmp.Or(err, r.aliases[len(r.aliases)-1].Decode(f.Raw))
 		case 7:
 			r.ids = f.List(r.ids)
 		case 21:
@@ -102,15 +94,7 @@ func (r *snapshotRecord) Append(e *handover.Enc) {
 	for i := range r.sentAt {
 		e.Uint(10, r.sentAt[i])
 	}
-	e.Uint(20, uint64(r.lostAt))
 	e.Bool(11, r.connected)
-	e.Bool(19, r.incomplete)
-	for i := range r.aliases {
-		var nested handover.Enc
-		r.aliases[i].Append(&nested)
-		e.Bytes(12, nested)
-	}
-	e.List(21, r.skews...)
 	e.Bool(22, r.held)
 }
 
@@ -138,17 +122,8 @@ func (r *snapshotRecord) Decode(record []byte) (err error) {
 			r.clock = uint32(f.Uint)
 		case 10:
 			r.sentAt = append(r.sentAt, f.Uint)
-		case 20:
-			r.lostAt = uint64(f.Uint)
 		case 11:
 			r.connected = f.Uint != 0
-		case 19:
-			r.incomplete = f.Uint != 0
-		case 12:
-			r.aliases = append(r.aliases, aliasRecord{})
-			err = cmp.Or(err, r.aliases[len(r.aliases)-1].Decode(f.Raw))
-		case 21:
-			r.skews = f.List(r.skews)
 		case 22:
 			r.held = f.Uint != 0
 		default:
@@ -156,47 +131,4 @@ func (r *snapshotRecord) Decode(record []byte) (err error) {
 		}
 	}
 	return cmp.Or(f.Err, err)
-}
-
-// Append adds the fields to e.
-func (r *aliasRecord) Append(e *handover.Enc) {
-	e.Text(1, r.epoch)
-	r.numbers.appendList(e, 2)
-	e.Uint(3, uint64(r.lostAt))
-	e.List(4, r.skews...)
-}
-
-// Decode sets the fields that a record has, and appends to slices. Byte slices refer to the record.
-// After handover.ErrUnknown, all known fields are set.
-func (r *aliasRecord) Decode(record []byte) (err error) {
-	f := handover.Read(record)
-	for f.Next() {
-		switch f.Num {
-		case 1:
-			r.epoch = f.Text()
-		case 2:
-			r.numbers.decodeList(&f)
-		case 3:
-			r.lostAt = uint64(f.Uint)
-		case 4:
-			r.skews = f.List(r.skews)
-		default:
-			err = cmp.Or(err, f.Unknown())
-		}
-	}
-	return cmp.Or(f.Err, err)
-}
-
-func (l *aliasNumbers) appendList(e *handover.Enc, number int) {
-	e.List(number, uint64(l.first), uint64(l.last), uint64(l.shift), uint64(l.since), uint64(l.sentAt))
-}
-
-func (l *aliasNumbers) decodeList(f *handover.Fields) {
-	var v [5]uint64
-	f.Fill(v[:])
-	l.first = uint32(v[0])
-	l.last = uint32(v[1])
-	l.shift = uint32(v[2])
-	l.since = uint32(v[3])
-	l.sentAt = uint32(v[4])
 }

@@ -87,6 +87,21 @@ func (b Buffer) positionOf(number uint32) (pos uint32, ok bool) {
 	return b.First() - 1, b.First() != b.base
 }
 
+// Recent calls f with the messages that lead to Head, the newest first, until f returns false. They end at an entry
+// that a standby cannot count. A segment repeats messages, which f gets once.
+func (b Buffer) Recent(f func(msg slab.Ref, mark uint64) bool) {
+	seen := map[uint64]bool{}
+	for _, e := range slices.Backward(slices.Collect(b.all)) {
+		if e.segmentLength() > 0 || seen[e.id] {
+			continue
+		}
+		seen[e.id] = true
+		if e.msg == 0 || e.id <= segmentMax || !f(e.msg, e.id) {
+			return
+		}
+	}
+}
+
 // HeldMessage is a message of a standby's log.
 type HeldMessage struct {
 	Mark uint64
@@ -95,15 +110,18 @@ type HeldMessage struct {
 }
 
 // SnapshotOfHeld responds to a request with a standby's log, whose last message leads to one of the numbers in heads.
-// It returns nil if the position is not in the log. A standby cannot tell when the client has left, so any fan-out that
-// the client does not resume by itself is a gap. broadcasts says that there may have been a broadcast.
+// A position that is not in the log is older than a full log, and otherwise gives nil. A standby cannot tell when the
+// client has left, so any fan-out that the client does not resume by itself is a gap. broadcasts says that there may
+// have been a broadcast.
 func (p *Pool) SnapshotOfHeld(q *Request, heads []uint64, messages []HeldMessage, broadcasts bool) *Snapshot {
 	missed, number := 0, q.After
 	for !slices.ContainsFunc(heads, func(head uint64) bool { return uint32(head) == number }) {
-		if missed == len(messages) {
-			return nil
+		if missed++; missed > len(messages) {
+			if len(messages) < max(1, int(p.config.MessagesMax.Get())) {
+				return nil
+			}
+			break
 		}
-		missed++
 		number += uint32(cursor.Step(messages[len(messages)-missed].Mark))
 	}
 	now := max(2, p.config.Clock())

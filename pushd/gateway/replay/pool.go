@@ -77,7 +77,6 @@ type Shard struct {
 	start       uint32              // the first position of the next new buffer
 	byUse       list                // the buffers with entries, least recently used first
 	idle        list                // the buffers without a connection, oldest first
-	aliases     map[uint32][]alias  // by buffer
 	incomplete  map[uint32]bool     // by buffer; see Buffer.MarkIncomplete
 	dropped     map[uint32]uint32   // by buffer; see Buffer.NoteDrops
 	arrivals    map[uint32]arrival  // by buffer
@@ -94,7 +93,6 @@ func (p *Pool) NewShard(m *slab.Mapping, buffers int64) *Shard {
 		entries:    slab.Take[entry](m, 4*buffers+1<<16),
 		byUse:      list{headers: headers, kind: listByUse},
 		idle:       list{headers: headers, kind: listIdle},
-		aliases:    map[uint32][]alias{},
 		incomplete: map[uint32]bool{},
 		dropped:    map[uint32]uint32{},
 		arrivals:   map[uint32]arrival{},
@@ -125,15 +123,6 @@ func (s *Shard) Buffer(index uint32) Buffer {
 // Counts returns the number of buffers, the number of those that are idle, and the number of their entries.
 func (s *Shard) Counts() (buffers, idle, entries int64) {
 	return int64(s.freeHeaders.Live()), s.idle.length, int64(s.freeEntries.Live())
-}
-
-// Idle yields the buffers whose users have no connection.
-func (s *Shard) Idle(yield func(Buffer) bool) {
-	for i := s.idle.first; i != 0; i = s.idle.links(i).next {
-		if !yield(s.Buffer(i)) {
-			return
-		}
-	}
 }
 
 // Expired returns a buffer that has been idle for at least ttl milliseconds, if there is one.

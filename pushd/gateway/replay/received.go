@@ -6,7 +6,7 @@ package replay
 // DropBefore drops the messages that were published before a time, in ns of the node's clock, and the holes between them.
 // The caller has evidence that the user's only client has received these messages.
 func (b Buffer) DropBefore(published int64) {
-	if b.count == 0 || len(b.shard.aliases[b.index]) > 0 { // a client of a stopped node may yet come for its segment
+	if b.count == 0 {
 		return
 	}
 	messages := b.shard.pool.config.Messages

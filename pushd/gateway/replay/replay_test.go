@@ -146,22 +146,21 @@ func TestMove(t *testing.T) {
 	})
 }
 
-func TestLossDuringAdoption(t *testing.T) {
-	for _, lost := range []bool{false, true} {
-		old, next := newBuffer(t, "old", 8), newBuffer(t, "next", 8)
-		request := &Request{Epoch: "old", Whole: true}
-		publish(1, old)
-		snapshot := transfer(t, old, next, request)
-		if lost {
-			next.AddHole()
-		}
-		next.Adopt(request, snapshot)
-		publish(2, next)
-		var q Resume
-		next.ResumeFrom(&Request{Epoch: "old"}, nil, &q)
-		if got := fmt.Sprint(consume(next, &q)); got != "[1 2]" || q.Gap != lost {
-			t.Errorf("lost %v: the client got %s with gap %v", lost, got, q.Gap)
-		}
+func TestRecentMessagesEndAtAHoleAndComeOnce(t *testing.T) {
+	b := newBuffer(t, "old", 8)
+	publish(1, b)
+	b.AddHole()
+	publish(2, b)
+	publish(3, b)
+	b.addSegment(slices.Collect(b.all)[2:])
+	publish(4, b)
+	var got []string
+	b.Recent(func(msg slab.Ref, _ uint64) bool {
+		got = append(got, string(b.shard.pool.config.Messages.Tail(msg)))
+		return true
+	})
+	if fmt.Sprint(got) != "[4 3 2]" {
+		t.Errorf("the standby gets %v", got)
 	}
 }
 
@@ -179,7 +178,6 @@ func FuzzSnapshot(f *testing.F) {
 			return
 		}
 		b.ResumeFrom(request, snapshot, &Resume{})
-		b.Adopt(request, snapshot)
 		for n := range 4 {
 			publish(n, b)
 		}
@@ -187,4 +185,20 @@ func FuzzSnapshot(f *testing.F) {
 			t.Errorf("the buffer has %d messages, want 2", b.Len())
 		}
 	})
+}
+
+func TestFullLogOfAStandbyGivesAGapAndItsMessages(t *testing.T) {
+	pool, q := newBuffer(t, "a", 2).shard.pool, &Request{User: "ann", After: 7}
+	restored := 0
+	restore := func() slab.Ref {
+		restored++
+		return 0
+	}
+	messages := []HeldMessage{{1 << 40, restore}, {2 << 40, restore}}
+	if s := pool.SnapshotOfHeld(q, []uint64{99}, messages[:1], false); s != nil {
+		t.Error("a log that has dropped nothing claims an unknown position")
+	}
+	if s := pool.SnapshotOfHeld(q, []uint64{99}, messages, false); s == nil || !s.overflowed(q) || restored != 2 {
+		t.Errorf("got %+v with %d messages", s, restored)
+	}
 }

@@ -1,8 +1,9 @@
 package replay
 
 import (
-	"slices"
 	"time"
+
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
 // A node gets all messages of a user for as long as it has their buffer. If a client moves, the old node's buffer
@@ -10,7 +11,7 @@ import (
 // merged by message ID into a segment, so the positions of the user's other clients keep their meaning.
 //
 // The result is exact because the user's owner orders these steps with the user's messages: Cut on the new node,
-// Snapshot on the old node, and then ResumeFrom or Adopt on the new node.
+// Snapshot on the old node, and then ResumeFrom on the new node.
 
 // Request asks another node for a user's buffer.
 type Request struct {
@@ -19,13 +20,20 @@ type Request struct {
 	After    uint32
 	Groups   []string // see Resume
 	Poll     bool
-	Whole    bool   // the other node is stopping, and transfers the whole buffer
 	LoginPos uint32 // the local position at the time of the login
 	Follower bool   // the user follows groups
 
 	ResumesBroadcasts bool // see Resume
 
 	cut uint32 // the local position up to which the other node has all messages
+}
+
+// Gateway returns the epoch of the node that has issued the position, or "" if the position does not say.
+func (q *Request) Gateway() string {
+	if wire.SumOf(q.Epoch) != 0 {
+		return ""
+	}
+	return q.Epoch
 }
 
 // Snapshot is a copy of a buffer for another node. It holds references to its messages until Release.
@@ -36,12 +44,8 @@ type Snapshot struct {
 	pos     uint32
 	entries []entry  // oldest first; the entries that the client does not need have only their IDs
 	earlier []uint64 // the IDs that the buffer has imported
-	aliases []alias
 	absence absence
-
-	incomplete bool     // see Buffer.MarkIncomplete
-	skews      []uint64 // of a whole buffer; see Buffer.skews
-	held       bool     // it is from a standby, which knows less about the client's absence
+	held    bool // it is from a standby, which knows less about the client's absence
 }
 
 func (s *Snapshot) first() uint32 { return s.pos - uint32(len(s.entries)) }
@@ -63,9 +67,6 @@ func (s *Snapshot) Better(other *Snapshot, q *Request) bool {
 func (s *Snapshot) AddHole() {
 	s.entries = append(s.entries, entry{})
 	s.pos++
-	if s.skews != nil {
-		s.skews = append(s.skews, s.skews[len(s.skews)-1])
-	}
 }
 
 // NoteFanOut records a message to the client's groups that the snapshot's node may not have seen.
@@ -94,137 +95,53 @@ func (s *Snapshot) after(pos uint32) (entries []entry) {
 	return entries
 }
 
-// alias maps the positions of a stopped node to a segment.
-type alias struct {
-	epoch                 string   // empty for the buffer's own positions
-	first, last           uint32   // the range of that node's positions
-	shift                 uint32   // is added to give a local position
-	since, sentAt, lostAt uint32   // see absence
-	skews                 []uint64 // of the positions up to last; see Buffer.skews
-}
-
-// lastFanOut returns the time of the last fan-out that a client of the stopped node may have missed.
-func (a *alias) lastFanOut(activity *Activity, q *Request) uint32 {
-	at, _ := activity.lastToAll(0, q.ResumesBroadcasts)
-	if q.ResumesBroadcasts {
-		at = latest(at, a.lostAt)
-	} else {
-		at = latest(at, a.sentAt)
-	}
-	for _, group := range q.Groups {
-		at = latest(at, activity.lastAdopted(group, a.epoch, a.since))
-	}
-	return at
-}
-
-// aliasesMax is the number of stopped nodes whose positions a buffer remembers.
-const aliasesMax = 8
-
-func (a *alias) clamp(pos uint32) uint32 {
-	if isAfter(a.first, pos) {
-		return a.first
-	}
-	return pos
-}
-
-func (b Buffer) addAlias(a alias) {
-	all := slices.DeleteFunc(b.shard.aliases[b.index], func(old alias) bool { return old.epoch == a.epoch })
-	all = append(all, a)
-	b.shard.aliases[b.index] = all[max(0, len(all)-aliasesMax):]
-}
-
-// locate returns the mapping for the position of a request, and the request with that position in place of its number.
-func (b Buffer) locate(q *Request) (_ alias, located Request, ok bool) {
-	located = *q
-	if q.Epoch == b.shard.pool.config.Epoch {
-		ok = q.Whole
-		if !ok {
-			located.After, ok = b.positionOf(q.After)
-		}
-		return alias{first: b.First(), last: b.pos}, located, ok && !isAfter(located.After, b.pos)
-	}
-	for _, a := range b.shard.aliases[b.index] {
-		if q.Epoch == a.epoch {
-			located.After, ok = findNumber(q.After, a.last, a.skews)
-			return a, located, ok && !isAfter(located.After, a.last)
-		}
-	}
-	return alias{}, located, false
-}
-
-// Knows reports whether the position of a request is valid on this node.
-func (b Buffer) Knows(q *Request) bool {
-	_, _, ok := b.locate(q)
-	return ok
-}
-
 // Cut records that the other node's snapshot will cover all messages so far.
 func (b Buffer) Cut(q *Request) { q.cut = b.pos }
 
 // Snapshot copies the buffer for a request. It returns nil if the position is not valid on this node.
-func (b Buffer) Snapshot(request *Request) *Snapshot {
-	a, q, ok := b.locate(request)
-	if !ok {
+func (b Buffer) Snapshot(q *Request) *Snapshot {
+	after, ok := b.positionOf(q.After)
+	if !wire.IsFrom(q.Epoch, b.shard.pool.config.Epoch) || !ok || isAfter(after, b.pos) {
 		return nil
 	}
-	s := &Snapshot{User: q.User, pool: b.shard.pool, absence: b.remoteAbsence(&a, &q)}
-	s.pos = b.pos - a.shift + request.After - q.After // the other node counts from the client's number
+	s := &Snapshot{User: q.User, pool: b.shard.pool, absence: b.remoteAbsence(q, after)}
+	s.pos = b.pos + q.After - after // the other node counts from the client's number
 	s.earlier = b.shard.imported[b.index].ids
-	r := reader{pos: b.First() - a.shift, after: a.clamp(q.After)}
+	r := reader{pos: b.First(), after: after}
 	for e := range b.all {
-		needed := r.wants(e) || q.Whole
-		if !needed {
+		if !r.wants(e) {
 			e.msg = 0
 		}
-		if isAfter(r.pos, a.first) {
-			s.entries = append(s.entries, e)
-		}
+		s.entries = append(s.entries, e)
 	}
 	s.pool.retain(s.entries)
-	if q.Whole {
-		s.aliases = slices.Clone(b.shard.aliases[b.index])
-		s.incomplete = b.isIncomplete()
-		s.skews = b.skews()
-	}
 	if q.Follower && b.isIncomplete() {
 		s.AddHole()
 	}
 	return s
 }
 
-// remoteAbsence returns the absence of a client that has changed its node.
-func (b Buffer) remoteAbsence(a *alias, q *Request) absence {
-	activity := b.shard.pool.config.Activity
-	if a.epoch != "" {
-		return absence{remote: true, since: a.since, sentAt: a.lastFanOut(activity, q)}
-	}
-	receivedAt := uint32(0)
+// remoteAbsence returns the absence of a client that has left this node at a position, and has come to another node.
+func (b Buffer) remoteAbsence(q *Request, after uint32) absence {
 	own := b.absence(b.isIdle())
-	if !q.Whole {
-		receivedAt = b.receivedAt(q.After)
+	if !q.Poll {
+		b.shorten(&own, after)
 	}
-	if !q.Poll && !q.Whole {
-		b.shorten(&own, q.After)
-	}
-	sentAt, number := activity.last(q.Groups, q.ResumesBroadcasts, own.since, receivedAt)
+	sentAt, number := b.shard.pool.config.Activity.last(q.Groups, q.ResumesBroadcasts, own.since, b.receivedAt(after))
 	switch {
 	case own.arrival.covers(sentAt, number):
 		sentAt = 0
 	case q.Poll && number > own.polled:
 		own.since = sentAt - 1
 	}
-	return absence{remote: true, closed: own.closed, since: own.since, sentAt: sentAt, lostAt: activity.loss.last.sentAt.Load()}
+	return absence{remote: true, closed: own.closed, since: own.since, sentAt: sentAt}
 }
 
-// ResumeFrom fills out for a client with a position from another node. If s is nil and no alias has the position,
-// the client gets a gap and the messages since its login.
+// ResumeFrom fills out for a client with a position from another node. If s is nil, the client gets a gap and the
+// messages since its login.
 func (b Buffer) ResumeFrom(q *Request, s *Snapshot, out *Resume) {
 	after, gap := q.LoginPos, true
-	if a, located, ok := b.locate(q); ok {
-		after = a.clamp(located.After) + a.shift
-		gap = isAfter(a.first, located.After)
-		out.absence = b.remoteAbsence(&a, &located)
-	} else if s != nil {
+	if s != nil {
 		gap = s.overflowed(q)
 		out.absence = s.absence
 		missed := b.newerThan(s, q, gap)
@@ -255,7 +172,7 @@ func (b Buffer) newerThan(s *Snapshot, q *Request, overflowed bool) (entries []e
 	for e := range b.all {
 		switch {
 		case !r.wants(e):
-		case e.msg == 0 && !q.Whole: // The client is connected, and was notified directly.
+		case e.msg == 0: // The client is connected, and was notified directly.
 		case inSnapshot[e.id] && overflowed:
 			entries = entries[:0]
 		case e.id == 0 || !inSnapshot[e.id] && isAfter(r.pos, q.cut): // An entry without an ID is only on this node.
@@ -263,19 +180,4 @@ func (b Buffer) newerThan(s *Snapshot, q *Request, overflowed bool) (entries []e
 		}
 	}
 	return entries
-}
-
-// Adopt makes the positions of a stopping node's buffer valid on this node.
-func (b Buffer) Adopt(q *Request, s *Snapshot) {
-	if s.incomplete {
-		b.MarkIncomplete()
-	}
-	shift := b.addSegment(slices.Concat(s.entries, b.newerThan(s, q, false))) - s.first()
-	for _, a := range append(s.aliases, alias{epoch: q.Epoch, first: s.first(), last: s.pos, since: s.absence.since, skews: s.skews}) {
-		a.first = a.clamp(s.first() - a.shift)
-		a.sentAt = latest(a.sentAt, s.absence.sentAt)
-		a.lostAt = latest(a.lostAt, s.absence.lostAt)
-		a.shift += shift
-		b.addAlias(a)
-	}
 }

@@ -27,21 +27,17 @@ func (s *Snapshot) Encode(epoch string, put func(handover.Kind, handover.Enc)) {
 		put(handover.KindMessage, e)
 	}
 	saved := snapshotRecord{
-		user:       s.User,
-		pos:        s.pos,
-		idleAt:     s.absence.since,
-		messages:   names,
-		ids:        ids,
-		earlier:    s.earlier,
-		epoch:      epoch,
-		clock:      now,
-		sentAt:     []uint64{uint64(s.absence.sentAt) + 1},
-		lostAt:     savedLoss(s.absence.lostAt),
-		connected:  !s.absence.closed,
-		incomplete: s.incomplete,
-		aliases:    saveAliases(s.aliases),
-		skews:      s.skews,
-		held:       s.held,
+		user:      s.User,
+		pos:       s.pos,
+		idleAt:    s.absence.since,
+		messages:  names,
+		ids:       ids,
+		earlier:   s.earlier,
+		epoch:     epoch,
+		clock:     now,
+		sentAt:    []uint64{uint64(s.absence.sentAt) + 1},
+		connected: !s.absence.closed,
+		held:      s.held,
 	}
 	var e handover.Enc
 	saved.Append(&e)
@@ -125,16 +121,8 @@ func (d *Decoder) takeBuffer(data []byte) (*Snapshot, error) {
 	for _, at := range r.sentAt {
 		sentAt = latest(sentAt, uint32(at-1))
 	}
-	s := &Snapshot{User: r.user, pool: d.pool, pos: r.pos, earlier: r.earlier, incomplete: r.incomplete, skews: r.skews, held: r.held}
+	s := &Snapshot{User: r.user, pool: d.pool, pos: r.pos, earlier: r.earlier, held: r.held}
 	s.absence = absence{remote: true, closed: !r.connected, since: r.idleAt + uint32(offset), sentAt: offset.convert(sentAt)}
-	s.absence.lostAt = offset.convert(restoredLoss(r.lostAt))
-	for _, saved := range r.aliases {
-		a := saved.alias()
-		a.since += uint32(offset)
-		a.sentAt = offset.convert(a.sentAt)
-		a.lostAt = offset.convert(a.lostAt)
-		s.aliases = append(s.aliases, a)
-	}
 	for i, name := range r.messages {
 		s.entries = append(s.entries, entry{msg: d.messages[name], id: r.ids[i]})
 		delete(d.messages, name)

@@ -105,7 +105,6 @@ func (c *Copier) send(b Buffer) {
 		polled:     b.polled,
 		arrival:    b.shard.arrivals[b.index],
 		incomplete: b.isIncomplete(),
-		aliases:    saveAliases(b.shard.aliases[b.index]),
 		skews:      b.skews(),
 	}
 	if b.extra == 0 {
@@ -162,9 +161,6 @@ func (b Buffer) Restore(r *Record, in *slab.Incoming, idle bool) (err error) {
 	}
 	if r.arrival.at != 0 {
 		b.shard.arrivals[b.index] = r.arrival
-	}
-	for _, a := range r.aliases {
-		b.addAlias(a.alias())
 	}
 	return nil
 }

@@ -1,17 +1,14 @@
 package replay
 
 import (
-	"slices"
 	"sync"
-	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouptable"
 	"github.com/pushfleet/pushfleet/pushd/meter/msclock"
 )
 
 // A node gets all messages of a group from its first member's join until replay.ttl after its last member has left.
-// For that time it keeps a watch, which is the exact record of the group's activity. A stopping node passes its
-// watches on with its replay buffers.
+// For that time it keeps a watch, which is the exact record of the group's activity.
 
 // watchesMax limits the watches of a node, and leaves the other rows of the table to members and logs. Further groups
 // have only their bucket.
@@ -20,11 +17,10 @@ const watchesMax = grouptable.RowsMax / 2
 type watches struct {
 	groups *grouptable.Table
 
-	mu      sync.RWMutex
-	byRow   []watch
-	count   int
-	adopted map[grouptable.Row][]adoptedWatch
-	empty   []emptyWatch // at most one entry for each group, about in the order of their expiry
+	mu    sync.RWMutex
+	byRow []watch
+	count int
+	empty []emptyWatch // at most one entry for each group, about in the order of their expiry
 }
 
 type emptyWatch struct {
@@ -51,38 +47,23 @@ func (ws *watches) find(group []byte) (*watch, grouptable.Row) {
 
 func (ws *watches) begin(row grouptable.Row, now uint32) {
 	ws.byRow[row] = watch{began: now, queued: ws.byRow[row].queued}
-	delete(ws.adopted, row)
 }
 
 func (ws *watches) remove(row grouptable.Row) {
 	ws.byRow[row] = watch{}
-	delete(ws.adopted, row)
 	ws.count--
 	ws.groups.Release(row)
-}
-
-// adoptedWatch is the watch of a stopped node, which this node's watch continues.
-type adoptedWatch struct {
-	epoch         string
-	began, sentAt uint32
-}
-
-// Watch describes a watch to another node.
-type Watch struct {
-	Epoch string        // of the node that has begun it
-	Age   time.Duration // since its beginning
-	Quiet time.Duration // since the group's last message; negative if there was none
 }
 
 func (a *Activity) hasEnded(w *watch) bool { return w.emptiedAt != 0 && !a.withinTTL(w.emptiedAt) }
 
 // watchOf returns nil if the watch has ended. The caller holds the lock.
-func (a *Activity) watchOf(group string) (*watch, grouptable.Row) {
-	w, row := a.watches.find([]byte(group))
+func (a *Activity) watchOf(group string) *watch {
+	w, _ := a.watches.find([]byte(group))
 	if w == nil || a.hasEnded(w) {
-		return nil, 0
+		return nil
 	}
-	return w, row
+	return w
 }
 
 // Joined records that a group has got its first member.
@@ -174,101 +155,18 @@ func (a *Activity) lastOf(group string, left uint32) (at uint32, number uint64) 
 	b := a.bucket(group)
 	a.watches.mu.RLock()
 	defer a.watches.mu.RUnlock()
-	w, _ := a.watchOf(group)
+	w := a.watchOf(group)
 	if w == nil || !isAfter(left, w.began) {
 		return b.sentAt.Load(), b.number.Load()
 	}
-	return a.sentAtOf(group, w), max(w.number.Load(), b.inherited.number.Load())
-}
-
-func (a *Activity) sentAtOf(group string, w *watch) uint32 {
-	return latest(w.sentAt.Load(), a.bucket(group).inherited.sentAt.Load())
-}
-
-// lastAdopted is lastOf for a client of a stopped node. Without that node's watch, it assumes a message now.
-func (a *Activity) lastAdopted(group, epoch string, left uint32) (at uint32) {
-	a.watches.mu.RLock()
-	defer a.watches.mu.RUnlock()
-	w, row := a.watchOf(group)
-	adopted := a.watches.adopted[row]
-	i := slices.IndexFunc(adopted, func(old adoptedWatch) bool { return old.epoch == epoch })
-	if i < 0 || !isAfter(left, adopted[i].began) {
-		return a.now()
-	}
-	return latest(adopted[i].sentAt, w.sentAt.Load())
+	return latest(w.sentAt.Load(), b.inherited.sentAt.Load()), max(w.number.Load(), b.inherited.number.Load())
 }
 
 // IsWatched reports whether a group has a watch.
 func (a *Activity) IsWatched(group string) bool {
 	a.watches.mu.RLock()
 	defer a.watches.mu.RUnlock()
-	w, _ := a.watchOf(group)
-	return w != nil
-}
-
-// Watched returns up to limit groups that have a watch, sorted.
-func (a *Activity) Watched(limit int) (groups []string) {
-	ws := &a.watches
-	for row := range ws.groups.High() {
-		ws.mu.RLock()
-		if w := &ws.byRow[row+1]; len(groups) < limit && w.began != 0 && !a.hasEnded(w) {
-			groups = append(groups, ws.groups.Name(row+1))
-		}
-		ws.mu.RUnlock()
-	}
-	slices.Sort(groups)
-	return groups
-}
-
-// Watches describes this node's watch of a group, and those that it continues. epoch is this node's.
-func (a *Activity) Watches(group, epoch string) (all []Watch) {
-	a.watches.mu.RLock()
-	defer a.watches.mu.RUnlock()
-	w, row := a.watchOf(group)
-	if w == nil {
-		return nil
-	}
-	own := adoptedWatch{epoch, w.began, a.sentAtOf(group, w)}
-	for _, one := range append(slices.Clip(a.watches.adopted[row]), own) {
-		described := Watch{Epoch: one.epoch, Age: a.ageOf(one.began), Quiet: -1}
-		if at := latest(one.sentAt, w.sentAt.Load()); at != 0 {
-			described.Quiet = a.ageOf(at)
-		}
-		all = append(all, described)
-	}
-	return all
-}
-
-// ageMax keeps the times of old events within the range of the wrapping clock.
-const ageMax = 10 * 24 * time.Hour
-
-func (a *Activity) ageOf(at uint32) time.Duration {
-	return time.Duration(a.clock()-at) * time.Millisecond
-}
-
-func (a *Activity) timeOf(age time.Duration) uint32 {
-	return max(1, a.clock()-uint32(min(age, ageMax).Milliseconds()))
-}
-
-// Adopt continues the result of Watches on a stopping node. This node must have got the group's messages since
-// before that call.
-func (a *Activity) Adopt(group string, all []Watch) {
-	a.watches.mu.Lock()
-	defer a.watches.mu.Unlock()
-	w, row := a.watchOf(group)
-	if w == nil {
-		return
-	}
-	list := a.watches.adopted[row]
-	for _, one := range all {
-		adopted := adoptedWatch{epoch: one.Epoch, began: a.timeOf(one.Age)}
-		if one.Quiet >= 0 {
-			adopted.sentAt = a.timeOf(one.Quiet)
-		}
-		list = slices.DeleteFunc(list, func(old adoptedWatch) bool { return old.epoch == one.Epoch })
-		list = append(list, adopted)
-	}
-	a.watches.adopted[row] = list[max(0, len(list)-aliasesMax):]
+	return a.watchOf(group) != nil
 }
 
 func (a *Activity) withinTTL(at uint32) bool {

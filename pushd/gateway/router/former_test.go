@@ -46,8 +46,11 @@ func TestPositionOfAGroupOutlivesItsLog(t *testing.T) {
 	for _, missed := range []bool{false, true} {
 		b := newBench(t, 100)
 		open := func() grouplog.Position {
-			b.HoldLog("g").Search(nil, func() {})
-			head, _ := b.Logs.Head("g")
+			index, _ := b.GroupJoin("g", 0)
+			defer b.GroupLeave(index, 0)
+			log := b.Logs.Open("g")
+			log.Search(nil, func() {})
+			_, head, _ := log.Start(log.Now(0).At)
 			return head
 		}
 		before := open()

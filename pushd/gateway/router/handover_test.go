@@ -161,24 +161,23 @@ func TestRingsPauseBetweenSlices(t *testing.T) {
 	f(1, look+ring+handover.WorkReference+handover.WorkMessage)
 }
 
-// Positions of a node that has stopped hold over an upgrade, and what they stand for is for nobody else.
+// The messages that a client has missed on another node last through an upgrade, and are for no other client.
 func TestTellDetours(t *testing.T) {
-	old, stopped := newFleetBench(t, "here", 4000), newFleetBench(t, "there", 100)
-	stopped.Drop(h(1), stopped.login(t, "u", 1, &replay.Resume{}))
-	stopped.publish("u", "had", 0)
-	stopped.publish("u", "missed", 0)
-	given := &replay.Request{User: "u", Epoch: "there", After: 1, Whole: true}
-	if err := old.Hold(given); err != nil {
-		t.Fatal(err)
-	}
-	old.Adopt(given, transfer(t, stopped, old, given))
+	old, other := newFleetBench(t, "here", 4000), newFleetBench(t, "there", 100)
+	other.Drop(h(1), other.login(t, "u", 1, &replay.Resume{}))
+	other.publish("u", "had", 0)
+	other.publish("u", "missed", 0)
+	request, first := &replay.Request{User: "u", Epoch: "there", After: 1}, &replay.Resume{}
+	link := old.login(t, "u", 1, first)
+	old.ResumeFrom(request, transfer(t, other, old, request), first)
+	old.Drop(h(1), link)
 	old.publish("u", "new", 0)
 	to := tell(t, old)
 	to.settled(t, to.HandOver())
-	moved, other := &replay.Resume{}, &replay.Resume{HasPos: true, Epoch: true}
-	to.heir.ResumeFrom(given, nil, moved)
-	to.heir.login(t, "u", 1, other)
-	for q, want := range map[*replay.Resume]string{moved: " missed new", other: " new"} {
+	moved, stayed := &replay.Resume{HasPos: true, Epoch: true, After: first.From().Number()}, &replay.Resume{HasPos: true, Epoch: true}
+	to.heir.login(t, "u", 1, moved)
+	to.heir.login(t, "u", 2, stayed)
+	for q, want := range map[*replay.Resume]string{moved: " missed new", stayed: " new"} {
 		got := ""
 		for _, m := range q.Messages {
 			got += " " + string(to.heir.msgs.Tail(m.Msg))

@@ -27,20 +27,6 @@ func TestIncompleteLoginGivesOnlyAFollowerAGapOnAnotherNode(t *testing.T) {
 	}
 }
 
-func TestIncompleteLoginSurvivesAGracefulStop(t *testing.T) {
-	old, next := leftIncomplete(t), newBench(t, 100)
-	defer old.close()
-	defer next.close()
-	request := &replay.Request{User: "u", Epoch: "old", Whole: true}
-	if err := next.Hold(request); err != nil {
-		t.Fatal(err)
-	}
-	next.Adopt(request, transfer(t, old, next, request))
-	if next.Complete("u", true) == 0 {
-		t.Error("a follower gets no gap")
-	}
-}
-
 func TestIncompleteLoginSurvivesAnUpgrade(t *testing.T) {
 	for _, follower := range []bool{false, true} {
 		old, first := newBench(t, 100), &replay.Resume{}

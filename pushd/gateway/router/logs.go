@@ -15,19 +15,6 @@ func (g *Groups) LogOf(idx uint32) grouplog.Log {
 	return g.Logs.At(g.indexes.row(idx))
 }
 
-// HoldLog opens the log of a group as if a member had come and gone. It returns no log if there are too many.
-func (g *Groups) HoldLog(group string) grouplog.Log {
-	if group == grouplog.Broadcasts {
-		return g.Logs.Open(group)
-	}
-	idx, err := g.GroupJoin(group, 0)
-	if err != nil {
-		return grouplog.Log{}
-	}
-	defer g.GroupLeave(idx, 0)
-	return g.Logs.Open(group)
-}
-
 // dropLog ends the log of a group that has no members, and reports whether it has none.
 func (g *Groups) dropLog(group string) bool {
 	g.mu.RLock()

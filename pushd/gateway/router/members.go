@@ -87,6 +87,7 @@ const chunkBits = 12
 type Members struct {
 	max    *knob.Int
 	chunks [][]member
+	places [][]uint64 // like chunks, but nil until needed; see Positions
 	free   uint32
 	high   uint32
 	live   int64
@@ -140,6 +141,7 @@ func (m *Members) Add(group, slot uint32, head GLink) (newHead GLink, already bo
 	}
 	i := m.take()
 	r := m.rolls[group]
+	m.setPosition(i, 0)
 	*m.rec(i) = member{slot: slot, group: group, conn: head, next: r.first}
 	r.first = i // at the front: a walk under way does not meet it
 	r.live++
@@ -280,6 +282,7 @@ func (m *Members) take() uint32 {
 	m.high++
 	if int(m.high>>chunkBits) >= len(m.chunks) {
 		m.chunks = append(m.chunks, make([]member, 1<<chunkBits))
+		m.places = append(m.places, nil)
 	}
 	return m.high
 }

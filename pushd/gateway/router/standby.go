@@ -3,8 +3,10 @@ package router
 import (
 	"time"
 
+	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
 // Standby keeps second copies of the node's replay buffers and group logs on other nodes. Only Erase may wait, and
@@ -33,14 +35,24 @@ func (r *Router) SetStandby(s Standby) {
 	r.Groups.former.clear()
 }
 
-// Position returns the newest position of a log, as its clients see it.
-func (r *Router) Position(group bool, name string) (position uint64, ok bool) {
+// Recent returns the newest position of a log, as its clients see it. It calls f with the messages that lead there, the
+// newest first, until f returns false. Only a user's messages have a mark. f must not call the router.
+func (r *Router) Recent(group bool, name string, f func(msg slab.Ref, step, mark uint64) bool) (position uint64, ok bool) {
 	if group {
-		head, ok := r.Logs.Head(name)
+		head, ok := r.Logs.Recent(name, func(msg slab.Ref, step uint64) bool { return f(msg, step, 0) })
 		return uint64(head), ok
 	}
-	r.withBuffer(name, func(b replay.Buffer) { position, ok = uint64(b.Head().Number()), true })
+	r.withBuffer(name, func(b replay.Buffer) {
+		b.Recent(func(msg slab.Ref, mark uint64) bool { return f(msg, cursor.Step(mark), mark) })
+		position, ok = uint64(b.Head().Number()), true
+	})
 	return position, ok
+}
+
+// HasBuffer reports whether a user has a replay buffer.
+func (r *Router) HasBuffer(user string) (ok bool) {
+	r.withBuffer(user, func(replay.Buffer) { ok = true })
+	return ok
 }
 
 // EachLog calls f with the users and groups that have a log. f must not call the router, nor keep the name.

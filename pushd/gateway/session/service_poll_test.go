@@ -2,6 +2,7 @@ package session_test
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -47,7 +48,8 @@ func TestPauseBetweenPollsCountsTowardsTheAge(t *testing.T) {
 	}
 }
 
-func TestGroupMessageBetweenPollsIsLost(t *testing.T) {
+// Such a position is from a fleet with a node of the last release.
+func TestGroupMessageBetweenPollsIsLostWithoutASum(t *testing.T) {
 	t.Parallel()
 	r := sessiontest.New(t)
 	member := r.WS("user=member&group=g")
@@ -57,7 +59,7 @@ func TestGroupMessageBetweenPollsIsLost(t *testing.T) {
 	r.SendGroup("g", "2", 0)
 	member.ExpectData("2")
 	r.Send("u", "3", slab.Meta{})
-	c.Ask("user=u&group=g&last=" + last)
+	c.Ask("user=u&group=g&last=" + r.Node.Epoch + last[strings.Index(last, "-"):])
 	if frames, _ := c.Answer(); frames[0].Str("type") != "gap" {
 		t.Fatalf("got %v", frames)
 	}

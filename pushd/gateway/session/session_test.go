@@ -2,6 +2,7 @@ package session_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
@@ -26,8 +27,8 @@ func TestEveryTransportReceivesTheSameFrames(t *testing.T) {
 			if f.Num("seq") != i {
 				t.Errorf("%s: frame %v, want seq %d", name, f, i)
 			}
-			if name == "sse" && f.Str("sse-id") != fmt.Sprintf("test1-%d", i) {
-				t.Errorf("sse: id %q, want test1-%d", f.Str("sse-id"), i)
+			if name == "sse" && f.Str("sse-id") != fmt.Sprintf("%s%d", strings.TrimSuffix(c.Hello.Str("pos"), "0"), i) {
+				t.Errorf("sse: id %q for message %d after %q", f.Str("sse-id"), i, c.Hello.Str("pos"))
 			}
 		}
 	}

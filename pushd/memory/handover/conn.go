@@ -44,10 +44,13 @@ type Conn struct {
 	HeadLen   uint32    `handover:"40"` // the length of a partly written frame, which another build may write differently
 	DropWhy   string    `handover:"36,omitempty"`
 	Queue     []Queued  `handover:"37"`
+	Sums      []uint64  `handover:"97"` // of the messages in Queue, without trailing zeros; see wire.Frame
 	Windows   []float32 `handover:"38"` // In, Out, Bytes, Level, Peak, Age and Lost for 1, 10 and 100 s
 	WindowsAt uint32    `handover:"39"`
 
 	Mail []Mail `handover:"44+45+55,custom"` // the positions in the store, by user
+
+	InSum []uint64 `handover:"96"` // its position in each group, the last joined first; see router.Members.Positions
 
 	Refusals []Refusal `handover:"90"` // subscriptions that it lacks
 

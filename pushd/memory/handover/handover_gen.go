@@ -28,6 +28,9 @@ type Parts struct {
 	QueueAccounted      uint64
 	QueueHeadOff        uint64
 	QueueSealed         uint64
+	OutputQueued        uint64
+	OutputTold          uint64
+	PositionBroadcasts  uint64
 	PositionSkew        uint64
 }
 
@@ -117,11 +120,16 @@ func (r *Conn) Append(e *Enc) {
 	e.Bytes(1011, r.Request)
 	e.Bool(1012, r.Guest)
 	e.Bool(1001, r.Deflate)
+	e.List(97, r.Sums...)
+	e.List(96, r.InSum...)
 	for i := range r.Refusals {
 		var nested Enc
 		r.Refusals[i].Append(&nested)
 		e.Bytes(90, nested)
 	}
+	e.Uint(92, uint64(r.OutputQueued))
+	e.Uint(93, uint64(r.OutputTold))
+	e.Uint(95, uint64(r.PositionBroadcasts))
 	e.Uint(91, uint64(r.PositionSkew))
 }
 
@@ -253,9 +261,19 @@ func (r *Conn) Decode(record []byte) (err error) {
 			r.Guest = f.Uint != 0
 		case 1001:
 			r.Deflate = f.Uint != 0
+		case 97:
+			r.Sums = f.List(r.Sums)
+		case 96:
+			r.InSum = f.List(r.InSum)
 		case 90:
 			r.Refusals = append(r.Refusals, Refusal{})
 			err = cmp.Or(err, r.Refusals[len(r.Refusals)-1].Decode(f.Raw))
+		case 92:
+			r.OutputQueued = uint64(f.Uint)
+		case 93:
+			r.OutputTold = uint64(f.Uint)
+		case 95:
+			r.PositionBroadcasts = uint64(f.Uint)
 		case 91:
 			r.PositionSkew = uint64(f.Uint)
 		default:

@@ -1,6 +1,7 @@
 package conn
 
 import (
+	"bytes"
 	"net/netip"
 	"sync/atomic"
 
@@ -122,6 +123,8 @@ func (r *Records) Reset(slot uint32) {
 	r.conns[slot] = Conn{fd: -1, gen: r.conns[slot].gen}
 	r.Cols.ClearSlot(slot)
 	for _, c := range r.columns {
-		clear(c.at(slot))
+		if b := c.at(slot); bytes.Count(b, []byte{0}) < len(b) { // a column that no connection uses then takes no memory
+			clear(b)
+		}
 	}
 }

@@ -266,7 +266,7 @@ func (d *Delivery) step(f *fanOut, slice int) (served int, done bool) {
 			return
 		}
 		d.node.Messages.Retain(f.msg, 1)
-		outcome := d.out.Offer(slot, c, f.msg, pos)
+		outcome := logs.Offer(slot, c, f.message(), pos)
 		became[outcome]++
 		if f.counted > 0 && outcome != output.LeftOut {
 			f.counted--

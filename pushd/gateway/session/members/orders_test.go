@@ -66,7 +66,7 @@ func TestBackEndSaysWhoIsInAGroup(t *testing.T) {
 	}
 }
 
-// A resuming client may have missed messages of a group that a back end assigned, as of a group that it requested.
+// A resuming client gets the missed messages of a group that a back end assigned, as of a group that it requested.
 func TestOrderedGroupsCountForResumption(t *testing.T) {
 	r := sessiontest.New(t)
 	if err := r.Node.Router.Revocations.Give(new(revocation.Addition("ann", "news")), time.Hour); err != nil {
@@ -75,8 +75,8 @@ func TestOrderedGroupsCountForResumption(t *testing.T) {
 	c := r.Stream("user=ann&resume=1", "*/*")
 	c.Conn.Close()
 	r.Eventually("gone", func() bool { return r.Table.Live() == 0 })
-	r.Do(func() { r.Node.Router.Send([]byte("news")) })
-	r.Stream("user=ann&resume=1&last="+c.Hello.Str("pos"), "*/*").ExpectType("gap")
+	r.SendLogged("news", 1)
+	r.Stream("user=ann&resume=1&last="+c.Hello.Str("pos"), "*/*").ExpectData("1")
 }
 
 func TestBarredUserStaysAway(t *testing.T) {

@@ -53,8 +53,10 @@ func tight(t *testing.T, p push.Proto, seed uint64) {
 	c := r.Reluctant(p, []int{8 << 10, 32 << 10, 64 << 10}[seed])
 	list := randomData(rnd, 400, 2<<20)
 	var want bytes.Buffer
+	var sum uint64
+	r.Do(func() { sum = r.Out.SumNow(1, r.Conns.Conn(1)) })
 	for i, d := range list {
-		f := wire.Frame{Seq: uint32(i + 1), Tail: []byte(`"data":` + d + `}`)}
+		f := wire.Frame{Seq: uint32(i + 1), Sum: sum, Tail: []byte(`"data":` + d + `}`)}
 		if p == push.ProtoSSE {
 			f.Pos, f.Epoch = uint32(i+1), r.Node.Epoch
 		}

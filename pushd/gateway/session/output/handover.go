@@ -13,6 +13,7 @@ import (
 // HandOver describes the output state of a connection for the successor of an upgrade.
 func (o *Writer) HandOver(slot uint32, c *conn.Conn, d *handover.Conn) {
 	o.states[slot].saveFields(d)
+	o.sums[slot].saveFields(d)
 	d.BytesOut = o.states[slot].bytesOut()
 	if o.HasControl(slot) {
 		d.Control = o.unsentControl(slot)
@@ -32,6 +33,9 @@ func (o *Writer) TakeOver(d *handover.Conn) error {
 	*s = state{control: control, controlLen: uint32(len(d.Control))}
 	s.restoreFields(d)
 	s.setBytesOut(d.BytesOut)
+	var taken sums
+	taken.restoreFields(d)
+	o.setSums(d.Slot, taken)
 	return nil
 }
 
@@ -48,7 +52,7 @@ func (o *Writer) frameLen(slot uint32, c *conn.Conn, of *queue.Node) uint32 {
 }
 
 func (o *Writer) frameOf(slot uint32, c *conn.Conn, of *queue.Node) wire.Frame {
-	f := wire.Frame{Seq: of.Seq, Pos: of.Pos, Epoch: o.node.Epoch, Tail: o.queues.Tail(of)}
+	f := wire.Frame{Seq: of.Seq, Pos: of.Pos, Sum: of.Sum, Epoch: o.node.Epoch, Tail: o.queues.Tail(of)}
 	if o.beginFrames(slot, c) {
 		for n := o.queues.Head(&c.Queue); n != of; n = o.queues.After(n) {
 			o.positions.Stamp(n, &wire.Frame{})

@@ -15,3 +15,15 @@ func (s *state) saveFields(d *handover.Conn) {
 func (s *state) restoreFields(d *handover.Conn) {
 	s.delivered = uint32(d.OutputDelivered)
 }
+
+// saveFields copies the numbered fields to d.
+func (s *sums) saveFields(d *handover.Conn) {
+	d.OutputQueued = uint64(s.queued)
+	d.OutputTold = uint64(s.told)
+}
+
+// restoreFields copies the numbered fields from d.
+func (s *sums) restoreFields(d *handover.Conn) {
+	s.queued = uint64(d.OutputQueued)
+	s.told = uint64(d.OutputTold)
+}

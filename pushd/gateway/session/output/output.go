@@ -51,6 +51,7 @@ type Writer struct {
 	positions      Positions // nil on a node that cannot have a store
 
 	states    []state             // by slot
+	sums      []sums              // by slot
 	endings   map[uint32]Ending   // of connections that are about to close
 	begun     map[uint32]wire.Pos // by slot, of a partly written frame: a bind or login must not change the rest
 	paused    map[push.Handle]int // see Pause
@@ -94,6 +95,7 @@ func New(r *conn.Records, dialect protocol.Dialect, checkDelivered *atomic.Uint6
 		dialect: dialect, checkDelivered: checkDelivered,
 		trace: instruments.Trace, tee: instruments.Tee, meter: instruments.Meter, history: instruments.History,
 		states:  conn.NewColumn[state](r),
+		sums:    conn.NewColumn[sums](r),
 		endings: map[uint32]Ending{},
 		begun:   map[uint32]wire.Pos{},
 		paused:  map[push.Handle]int{},
@@ -270,7 +272,7 @@ func (o *Writer) beginFrames(slot uint32, c *conn.Conn) bool {
 }
 
 func (o *Writer) gatherFrame(slot uint32, c *conn.Conn, n *queue.Node, skip int) {
-	o.next.one = wire.Frame{Seq: n.Seq, Pos: n.Pos, Epoch: o.node.Epoch, Tail: o.queues.Tail(n)}
+	o.next.one = wire.Frame{Seq: n.Seq, Pos: n.Pos, Sum: n.Sum, Epoch: o.node.Epoch, Tail: o.queues.Tail(n)}
 	if o.next.stamped {
 		o.positions.Stamp(n, &o.next.one)
 	}
@@ -325,6 +327,13 @@ func (o *Writer) reportDrops(slot uint32, c *conn.Conn, n *queue.Node) bool {
 
 // Offer puts a message into a connection's queue and takes over the reference.
 func (o *Writer) Offer(slot uint32, c *conn.Conn, msg slab.Ref, pos uint32) push.DropReason {
+	if MayHaveSum(c) && (pos != 0 || o.node.Messages.Meta(msg).Stored) {
+		return o.OfferWithSum(slot, c, msg, pos)
+	}
+	return o.offer(slot, c, msg, pos)
+}
+
+func (o *Writer) offer(slot uint32, c *conn.Conn, msg slab.Ref, pos uint32) push.DropReason {
 	if id := message.ExceptOf(o.node.Messages.Tail(msg)); id != nil && o.is(slot, id) {
 		o.queues.Bin().Release(msg)
 		return LeftOut

@@ -108,6 +108,9 @@ func (o *Writer) pop(slot uint32, c *conn.Conn, now int64) {
 	if c.Is(conn.FlagTraced) {
 		o.trace.Written(slot, c, n)
 	}
+	if n.Sum != 0 {
+		o.sums[slot].told = n.Sum
+	}
 	if o.positions != nil {
 		o.positions.Written(slot, c, n)
 	}

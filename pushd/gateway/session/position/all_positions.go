@@ -21,6 +21,9 @@ func (g *GroupLogs) offersAllPositions(c *conn.Conn, r *wire.Request) bool {
 // Assigned starts the implicit subscription to a group that a connection has just joined, if its client wants one.
 // It reports whether the replay makes the group's last value unnecessary.
 func (g *GroupLogs) Assigned(slot uint32, c *conn.Conn, group string) (resumes bool) {
+	if g.hasSum(slot, c) {
+		return g.addToSum(slot, c, group)
+	}
 	if !c.Is(conn.FlagAllPositions) {
 		return false
 	}
@@ -67,14 +70,19 @@ func (g *GroupLogs) restartImplicit(slot uint32, c *conn.Conn, r *groupReplay) {
 	covered := r.hadGap && !r.placed
 	if r.log.Exists() {
 		joined := r.place.At
-		frame.GroupPos = g.skipMissing(slot, r)
+		frame.GroupPos = g.skipMissing(slot, c, r)
 		covered = covered && r.place.At == joined
 	}
 	if isMember && !covered {
 		g.tracker.incomplete(slot, c)
 		g.noteConnectionGap(slot)
 	}
-	g.out.Event(slot, c, frame)
+	if r.summed && !r.log.Exists() { // without a sum, the client at least gets no gap while its groups are quiet
+		g.out.SetSum(slot, 0)
+	}
+	if !r.summed || r.owesPosition {
+		g.out.Event(slot, c, frame)
+	}
 	if isMember && r.name != grouplog.Broadcasts {
 		g.afterGap(slot, r.name)
 	}

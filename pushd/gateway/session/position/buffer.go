@@ -57,8 +57,13 @@ func (t *Tracker) behind(slot uint32) bool { return t.recalling(slot) || t.isRep
 func (t *Tracker) isReplaying(slot uint32) bool { return len(t.replaying) > 0 && t.replaying[slot] }
 
 // bufferPosition returns the position of the last queued message, without the parts for the store.
-func (t *Tracker) bufferPosition(slot uint32) string {
-	return string(wire.Pos{Epoch: t.node.Epoch, N: t.states[slot].place().Number()}.Append(nil))
+func (t *Tracker) bufferPosition(slot uint32, c *conn.Conn) string {
+	return string(wire.Pos{Epoch: wire.EpochWithSum(t.node.Epoch, t.out.SumNow(slot, c)), N: t.states[slot].place().Number()}.Append(nil))
+}
+
+// tellPosition returns the whole position for a control frame. The connection's queue must be empty.
+func (t *Tracker) tellPosition(slot uint32, c *conn.Conn) string {
+	return t.startAt(slot, c, t.states[slot].place())
 }
 
 // advance moves a connection to the position of a live message, and reports whether the message is new. It first
@@ -81,9 +86,10 @@ func (t *Tracker) advance(slot uint32, c *conn.Conn, at replay.Place) bool {
 // startAt puts a connection at a position of its replay buffer, and returns the whole position for the client.
 func (t *Tracker) startAt(slot uint32, c *conn.Conn, at replay.Place) string {
 	t.states[slot].moveTo(at)
+	t.out.TellSum(slot, c)
 	b := t.stored.table.sole(slot, c)
 	if b == nil {
-		return t.bufferPosition(slot)
+		return t.bufferPosition(slot, c)
 	}
 	b.pos = at.Number()
 	return t.stored.frames.position(slot, c)

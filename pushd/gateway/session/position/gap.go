@@ -74,7 +74,7 @@ func (t *Tracker) checkReplay(slot uint32, c *conn.Conn, lacks bool, last, start
 		return
 	}
 	if last == "" && start == "" {
-		last = t.bufferPosition(slot)
+		last = t.bufferPosition(slot, c)
 	}
 	t.sendGap(slot, c, protocol.Gap{After: last, Pos: start})
 	t.logs.noteConnectionGap(slot)
@@ -116,7 +116,7 @@ func (g *GroupLogs) restart(slot uint32, c *conn.Conn, r *groupReplay) {
 	}
 	gap := protocol.GroupGap{Reason: r.reason, Group: r.name}
 	if r.log.Exists() {
-		gap.GroupPos = g.skipMissing(slot, r)
+		gap.GroupPos = g.skipMissing(slot, c, r)
 	}
 	g.tracker.sendGap(slot, c, gap)
 }

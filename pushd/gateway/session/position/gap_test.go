@@ -72,8 +72,8 @@ func TestRemovalEndsAPoll(t *testing.T) {
 			t.Error("the poll waits for its timeout")
 		}
 	})
-	if frames, _ := c.Answer(); len(frames) != 1 || frames[0].Str("reason") != "removed" {
-		t.Errorf("got %v, want the removal", frames)
+	if frames, _ := c.Answer(); len(frames) != 2 || frames[0].Str("reason") != "removed" || frames[1].Str("pos") == "" {
+		t.Errorf("got %v, want the removal and a position without the group", frames)
 	}
 }
 

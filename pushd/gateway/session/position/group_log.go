@@ -1,6 +1,7 @@
 package position
 
 import (
+	"math"
 	"slices"
 	"time"
 
@@ -33,7 +34,11 @@ type GroupLogs struct {
 
 	onlyPositions bool // during advance: the connection's control frames are positions, which more may join
 
-	login *wire.Request // from Tracker.Begin to Start.End, if the connection has conn.FlagAllPositions
+	sums []sumState // by slot; see sum.go
+
+	// From Tracker.Begin to Start.End.
+	login    *wire.Request // if the connection has conn.FlagAllPositions or a sum
+	loginSum uint64        // in the client's position
 }
 
 // GroupMessage is an ordinary message that is being fanned out.
@@ -65,6 +70,8 @@ type groupReplay struct {
 	implicit     bool // the client has not subscribed; see all_positions.go
 	hadGap       bool // the connection has had a gap that covers the time before the login
 	owesPosition bool // the client needs a position frame when it has caught up
+	summed       bool // the connection's sum covers it; see sum.go
+	bySum        bool // it resumes from that sum, together with the connection's other groups
 }
 
 // Subscribe starts a subscription to a group. The connection has tried to join the group; refusal says
@@ -72,10 +79,16 @@ type groupReplay struct {
 func (g *GroupLogs) Subscribe(slot uint32, c *conn.Conn, s wire.Subscription, refusal string) {
 	if r := g.replayOf(slot, s.Group); r != nil && r.log.Exists() {
 		r.owesPosition = r.implicit
-		r.implicit = false
+		r.implicit = r.bySum
 		return
 	}
-	g.start(slot, c, &groupReplay{name: s.Group, reason: refusal}, s.Position)
+	r := &groupReplay{name: s.Group, reason: refusal}
+	if g.login != nil && g.hasSum(slot, c) {
+		r.summed = refusal == "" && (!choosesPositions(g.login) || g.inSum(c, s.Group))
+		r.bySum = r.summed && g.loginSum != 0
+		r.implicit, r.owesPosition = r.bySum, r.bySum
+	}
+	g.start(slot, c, r, s.Position)
 }
 
 // replayOf returns a connection's subscription to a group, or nil if it has none that needs attention.
@@ -98,7 +111,8 @@ func (g *GroupLogs) start(slot uint32, c *conn.Conn, r *groupReplay, position st
 		r.since = g.readmitted(slot, r.name)
 	}
 	r.want, _ = grouplog.ParsePosition(position) // a damaged one is not found
-	r.resumes = position != ""
+	r.resumes = position != "" || r.bySum
+	g.notePosition(slot, c, r, unknownPosition)
 	if !r.log.Exists() && !r.resumes {
 		return
 	}
@@ -111,15 +125,30 @@ func (g *GroupLogs) start(slot uint32, c *conn.Conn, r *groupReplay, position st
 		g.polls[h] = append(g.polls[h], r.log)
 	}
 	r.place = r.log.Now(g.loop.Index)
-	if _, _, known := r.log.Start(r.place.At); known && !r.resumes || r.resumes && g.find(h, r) {
-		return
+	_, now, known := r.log.Start(r.place.At)
+	if known && !r.resumes {
+		g.notePosition(slot, c, r, now)
 	}
+	if !r.bySum && (!known || r.resumes) {
+		g.locate(slot, c, r)
+	}
+}
+
+// locate finds the client's position, or any position for a new subscription. It asks other nodes if necessary.
+func (g *GroupLogs) locate(slot uint32, c *conn.Conn, r *groupReplay) {
+	h := g.conns.Handle(slot)
 	var want *grouplog.Position
-	r.searches = true
 	if r.resumes {
+		if g.find(h, r) {
+			return
+		}
 		want = &r.want
 	}
+	r.searches = true
 	r.log.Search(want, func() { g.loop.Call(func() { g.searched(h, r) }) })
+	if _, now, known := r.log.Start(r.place.At); known && !r.resumes { // without peers, so the hello can have the sum
+		g.notePosition(slot, c, r, now)
+	}
 }
 
 // readmitted returns the latest time at which a user of a connection has come back to a group after a removal.
@@ -152,7 +181,12 @@ func (g *GroupLogs) find(h push.Handle, r *groupReplay) bool {
 		r.place = place
 		r.placed = true
 		r.log.NoteResumed(h, place)
-		if c := g.conns.At(h); c != nil && place.At < r.log.Now(g.loop.Index).At {
+		c := g.conns.At(h)
+		if c == nil {
+			return true
+		}
+		g.notePosition(h.Slot(), c, r, r.want)
+		if place.At < r.log.Now(g.loop.Index).At {
 			g.conns.CountReturn(h.Slot(), c, r.want.String(), true)
 		}
 	}
@@ -181,6 +215,7 @@ func (g *GroupLogs) advance(slot uint32, c *conn.Conn) (more bool) {
 	g.conns.UpdateClock()
 	h := g.conns.Handle(slot)
 	g.onlyPositions = false
+	g.replayTogether(slot, c)
 	g.keep(h, func(r *groupReplay) bool {
 		return c.Queue.Count > 0 || g.out.HasControl(slot) && (!g.onlyPositions || r.resumes) || c.Is(conn.FlagDead|conn.FlagBlocked) || !g.step(slot, c, r)
 	})
@@ -215,7 +250,7 @@ func (g *GroupLogs) lacksPosition(slot uint32) bool {
 
 // step reports whether a subscription needs no more attention.
 func (g *GroupLogs) step(slot uint32, c *conn.Conn, r *groupReplay) (done bool) {
-	if r.searches || r.implicit && !r.placed && g.tracker.recalling(slot) { // the recall may bring a gap
+	if r.searches || r.bySum || r.implicit && !r.placed && g.tracker.recalling(slot) { // the recall may bring a gap
 		return false
 	}
 	if !r.resumes {
@@ -223,13 +258,7 @@ func (g *GroupLogs) step(slot uint32, c *conn.Conn, r *groupReplay) (done bool) 
 	}
 	action := cursor.Gap
 	if r.placed {
-		action = r.log.Read(&r.place, func(msg slab.Ref) bool {
-			fits := g.queues.Room(&c.Queue, int(g.node.Messages.Meta(msg).Len))
-			if fits && !g.tracker.dropDeleted(msg) {
-				g.out.Offer(slot, c, msg, 0)
-			}
-			return fits
-		})
+		action = g.read(slot, c, r, math.MaxInt)
 	}
 	if action == cursor.Gap && r.implicit {
 		g.restartImplicit(slot, c, r)
@@ -250,9 +279,24 @@ func (g *GroupLogs) step(slot uint32, c *conn.Conn, r *groupReplay) (done bool) 
 	return done
 }
 
+// read queues up to limit messages of a subscription, as far as they fit.
+func (g *GroupLogs) read(slot uint32, c *conn.Conn, r *groupReplay, limit int) cursor.Action {
+	return r.log.Read(&r.place, func(msg slab.Ref) bool {
+		if limit == 0 || !g.queues.Room(&c.Queue, int(g.node.Messages.Meta(msg).Len)) {
+			return false
+		}
+		limit--
+		moved := g.passMessage(slot, c, r.group, msg)
+		if !g.tracker.dropDeleted(msg) {
+			g.offer(slot, c, msg, 0, moved)
+		}
+		return true
+	})
+}
+
 // skipMissing moves a subscription past the messages that its log lacks. It returns the new position, or "" if the log
 // has no positions.
-func (g *GroupLogs) skipMissing(slot uint32, r *groupReplay) string {
+func (g *GroupLogs) skipMissing(slot uint32, c *conn.Conn, r *groupReplay) string {
 	delete(g.polls, g.conns.Handle(slot)) // the client may be left without a position
 	place, position, known := r.log.Start(r.place.At)
 	r.place = place
@@ -261,6 +305,7 @@ func (g *GroupLogs) skipMissing(slot uint32, r *groupReplay) string {
 	if !known {
 		return ""
 	}
+	g.notePosition(slot, c, r, position)
 	return position.String()
 }
 
@@ -271,6 +316,10 @@ func (g *GroupLogs) sendPosition(slot uint32, c *conn.Conn, r *groupReplay) (don
 	}
 	now := r.log.Now(g.loop.Index)
 	if place, position, known := r.log.Start(now.At); known && place == now {
+		g.notePosition(slot, c, r, position)
+		if r.summed && r.implicit && !r.owesPosition {
+			return true
+		}
 		pos := ""
 		if !g.tracker.recalling(slot) {
 			pos = g.tracker.stored.frames.position(slot, c) // it has a part for stored group messages only since the first group
@@ -300,7 +349,7 @@ func (g *GroupLogs) Filter(slot uint32, m GroupMessage) cursor.Action {
 	case !r.placed:
 		action = cursor.Fetch
 	default:
-		action = cursor.Live(int64(m.Index-r.place.At), !r.log.Valid(r.place))
+		action = cursor.Live(int64(m.Index-r.place.At), r.bySum || !r.log.Valid(r.place))
 		if action == cursor.Deliver {
 			g.leave(slot, r.name)
 		}

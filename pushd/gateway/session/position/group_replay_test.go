@@ -2,6 +2,7 @@ package position_test
 
 import (
 	"net/url"
+	"strings"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
@@ -64,10 +65,10 @@ func TestSubscribeNeedsTheRight(t *testing.T) {
 	c.ExpectData("3")
 }
 
-// A client repeats its poll after it has lost the response. With a position in the group it gets the message again,
-// and without one it gets a gap.
+// A client repeats its poll after it has lost the response. It gets the message again, by its position in the group or
+// by the sum in its position. With neither, it gets a gap.
 func TestLostPollResponseWithAGroupMessage(t *testing.T) {
-	f := func(withPosition bool, wantType string) {
+	f := func(withPosition, withSum bool, wantType string) {
 		t.Helper()
 		r := sessiontest.New(t)
 		start := r.WS("user=other&subscribe=room").ExpectType("position").Str("gpos")
@@ -85,17 +86,22 @@ func TestLostPollResponseWithAGroupMessage(t *testing.T) {
 			return last
 		}
 		last := poll(func() { r.Send("u", "1", slab.Meta{}) })
+		if !withSum {
+			last = r.Node.Epoch + last[strings.Index(last, "-"):]
+		}
 		query += "&last=" + last
 		poll(func() { logged(r, "room", "1", 1)() })
 
-		if !withPosition {
+		if wantType == "gap" {
 			r.Send("u", "2", slab.Meta{}) // a gap alone does not end a poll
 		}
 		c.Ask(query)
-		if frames, _ := c.Answer(); len(frames) == 0 || frames[0].Str("type") != wantType {
+		frames, _ := c.Answer()
+		if len(frames) == 0 || frames[0].Str("type") != wantType || wantType == "" && frames[0].Num("data") != 1 {
 			t.Errorf("%s: got %v, want a first frame of the type %q", query, frames, wantType)
 		}
 	}
-	f(true, "")
-	f(false, "gap")
+	f(true, false, "")
+	f(false, true, "")
+	f(false, false, "gap")
 }

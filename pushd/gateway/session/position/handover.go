@@ -21,6 +21,7 @@ func (t *Tracker) Quiesce(finishFanOuts func()) {
 // HandOver describes the positions of a connection for the successor.
 func (t *Tracker) HandOver(slot uint32, d *handover.Conn) {
 	t.states[slot].saveFields(d)
+	t.logs.handOverSum(slot, d)
 	d.Mail = t.stored.table.handOver(slot, d.Mail)
 }
 
@@ -28,6 +29,7 @@ func (t *Tracker) HandOver(slot uint32, d *handover.Conn) {
 func (t *Tracker) TakeOver(c *conn.Conn, d *handover.Conn) {
 	t.states[d.Slot] = state{}
 	t.states[d.Slot].restoreFields(d)
+	t.logs.takeOverSum(c, d)
 	t.stored.takeOver(d.Slot, c, d.Mail)
 }
 

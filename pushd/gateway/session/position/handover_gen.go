@@ -3,8 +3,19 @@
 package position
 
 import (
+	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
+
+// saveFields copies the numbered fields to d.
+func (s *sumState) saveFields(d *handover.Conn) {
+	d.PositionBroadcasts = uint64(s.broadcasts)
+}
+
+// restoreFields copies the numbered fields from d.
+func (s *sumState) restoreFields(d *handover.Conn) {
+	s.broadcasts = grouplog.Position(d.PositionBroadcasts)
+}
 
 // saveFields copies the numbered fields to d.
 func (s *state) saveFields(d *handover.Conn) {

@@ -44,7 +44,7 @@ func (t *Tracker) recalling(slot uint32) bool {
 	return len(t.recalls) > 0 && t.recalls[t.conns.Handle(slot)] != nil
 }
 
-// startRecall sends the request, unless this node has adopted the other node's replay buffer.
+// startRecall sends the request.
 func (t *Tracker) startRecall(slot uint32, r *recall) {
 	h := t.conns.Handle(slot)
 	t.recalls[h] = r
@@ -56,8 +56,7 @@ func (t *Tracker) startRecall(slot uint32, r *recall) {
 			buffer.Release()
 		}
 	}
-	sent := !t.node.Router.KnowsPosition(&r.query) && t.others.Recall(r.query, done)
-	if !sent {
+	if !t.others.Recall(r.query, done) {
 		t.Announce(slot, nil, r.query.Groups)
 		t.finishRecall(h, &r.query, nil)
 	}
@@ -79,6 +78,7 @@ func (t *Tracker) finishRecall(h push.Handle, query *replay.Request, buffer *rep
 	furtherUser := !c.Is(conn.FlagResume)
 	q.Gap = q.Gap || r.incomplete || furtherUser || t.node.Router.Activity.Missed(q, r.timeoutMS)
 	slot := h.Slot()
+	t.logs.updateSum(slot, c)
 	start := t.startAt(slot, c, q.From())
 	if !q.Gap && len(q.Messages) == 0 {
 		t.out.Event(slot, c, protocol.Ping{Pos: start})

@@ -40,7 +40,7 @@ func (t *Tracker) Begin(slot uint32, r *wire.Request, users, assigned []string) 
 	if r.Resume && len(users) == 1 { // a position belongs to one user
 		c.Set(conn.FlagResume)
 		s.resume = &replay.Resume{HasPos: r.Last != "", Poll: c.Protocol().Polled}
-		if s.position.Epoch == t.node.Epoch {
+		if wire.IsFrom(s.position.Epoch, t.node.Epoch) {
 			s.resume.Epoch = true
 			s.resume.After = s.position.N
 		}
@@ -54,21 +54,28 @@ func (t *Tracker) Begin(slot uint32, r *wire.Request, users, assigned []string) 
 	if s.resume != nil && t.logs.offersAllPositions(c, r) {
 		c.Set(conn.FlagAllPositions)
 		t.logs.login = r
+	}
+	followed := s.followedNow()
+	if s.resume != nil {
+		t.logs.beginSum(&s, len(assigned)+len(followed) > 0)
 		s.resume.ResumesBroadcasts = s.resumesByLog(grouplog.Broadcasts)
 	}
-	s.setGroups(s.followedNow())
+	s.setGroups(followed)
 	return s
 }
 
 // End forgets the request.
 func (s *Start) End() {
-	s.tracker.logs.login = nil
+	s.tracker.logs.login, s.tracker.logs.loginSum = nil, 0
 	s.tracker.admissions.inLogin = false
 }
 
-// resumesByLog reports whether a client with ?gpos= needs no guess about a group, because it has a position there, or
-// is new.
+// resumesByLog reports whether a client needs no guess about a group, because it has a position there, or is new.
 func (s *Start) resumesByLog(group string) bool {
+	if s.tracker.logs.hasSum(s.slot, s.conn) {
+		covered := group == grouplog.Broadcasts || !choosesPositions(s.request) || slices.Contains(s.assigned, group) || slices.Contains(s.followed, group)
+		return covered && (!s.resume.HasPos || s.tracker.logs.loginSum != 0)
+	}
 	return s.conn.Is(conn.FlagAllPositions) && (!s.resume.HasPos || s.request.GroupPositions[group] != "")
 }
 
@@ -103,8 +110,11 @@ func (s *Start) Finish(timeoutMS uint32, greet func(pos string)) {
 	t := s.tracker
 	p := s.position
 	t.admissions.loggedIn(s)
+	fromPeer := s.resume != nil && p.Epoch != "" && !s.resume.Epoch && t.others != nil
 	if s.conn.Is(conn.FlagAllPositions) {
 		t.logs.finishLogin(s.slot, s.conn)
+	} else if t.logs.hasSum(s.slot, s.conn) {
+		t.logs.finishSum(s.slot, s.conn, fromPeer)
 	}
 	switch {
 	case s.conn.Is(conn.FlagGuest):
@@ -112,7 +122,7 @@ func (s *Start) Finish(timeoutMS uint32, greet func(pos string)) {
 	case s.resume == nil:
 		greet("")
 		t.replay(s.slot, s.conn, &replay.Resume{Gap: s.request.Last != ""}, s.request.Last, "")
-	case p.Epoch != "" && !s.resume.Epoch && t.others != nil:
+	case fromPeer:
 		greet(s.last) // it stays valid until the client gets a position of this node
 		s.checkLists(timeoutMS)
 		s.resumeFromPeer(p, timeoutMS)
@@ -201,7 +211,7 @@ func (s *Start) setGroups(followed []string) {
 		return
 	}
 	s.resume.Groups = s.groups
-	if len(s.request.Subscriptions) > 0 || s.conn.Is(conn.FlagAllPositions) {
+	if len(s.request.Subscriptions) > 0 || s.tracker.logs.login != nil {
 		s.resume.Groups = slices.DeleteFunc(slices.Clone(s.groups), s.needsNoGap)
 	}
 }

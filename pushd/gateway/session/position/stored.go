@@ -52,7 +52,7 @@ func newMailboxes(t *Tracker, record *instrument.History) (*Mailboxes, error) {
 		}
 	}
 	m.due = dueReads{conns: r, enabled: m.table.exists()}
-	m.frames = frames{conns: r, node: node, store: t.store, shards: &m.shards, due: &m.due, table: m.table}
+	m.frames = frames{conns: r, out: t.out, node: node, store: t.store, shards: &m.shards, due: &m.due, table: m.table}
 	m.acks = Acks{conns: r, store: t.store, history: record, follows: t.follows, table: m.table}
 	m.backlog = backlog{conns: r, node: node, store: t.store, loop: r.Loop, queues: r.Queues, tracker: t, out: t.out,
 		acks: &m.acks, frames: &m.frames, shards: &m.shards, due: &m.due, table: m.table}

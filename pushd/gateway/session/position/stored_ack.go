@@ -138,7 +138,7 @@ func (m *Mailboxes) AckWithoutSession(slot uint32, user string, p wire.Pos) (don
 	if newest > m.shards.reader(shard).Last() || !inbox.FollowsKnown(user) {
 		return false
 	}
-	if p.Epoch != m.node.Epoch && inbox.Alone() && newest > inbox.Began() { // see checkEarlier
+	if !wire.IsFrom(p.Epoch, m.node.Epoch) && inbox.Alone() && newest > inbox.Began() { // see checkEarlier
 		return true
 	}
 	if p.Stored > 0 {

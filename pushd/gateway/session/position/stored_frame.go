@@ -3,6 +3,7 @@ package position
 import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
@@ -29,6 +30,7 @@ func (p *framePosition) trim() {
 // frames gives each frame its position, and notes the stored messages that were written.
 type frames struct {
 	conns  *conn.Records
+	out    *output.Writer
 	node   *conn.Core
 	store  *conn.Store
 	shards *shards
@@ -69,7 +71,8 @@ func (fr *frames) position(slot uint32, c *conn.Conn) string {
 	if !fr.lastWritten(slot, c, &p) {
 		return ""
 	}
-	return string(wire.Pos{Epoch: fr.node.Epoch, N: p.pos, Stored: p.stored, Groups: p.groups, Came: p.came, Owner: wire.OwnerOf(p.user)}.Append(nil))
+	epoch := wire.EpochWithSum(fr.node.Epoch, fr.out.SumNow(slot, c))
+	return string(wire.Pos{Epoch: epoch, N: p.pos, Stored: p.stored, Groups: p.groups, Came: p.came, Owner: wire.OwnerOf(p.user)}.Append(nil))
 }
 
 // BeginFrames implements output.Positions.
@@ -81,6 +84,7 @@ func (fr *frames) BeginFrames(slot uint32, c *conn.Conn) bool {
 func (fr *frames) Stamp(n *queue.Node, f *wire.Frame) {
 	p := &fr.frame
 	at := fr.node.Messages.Origin(n.Msg)
+	f.Sum = 0
 	switch {
 	case at.Seq != 0 && at.User == toGroups && store.ShardOf(at.Seq) != p.shard:
 		return
@@ -92,10 +96,11 @@ func (fr *frames) Stamp(n *queue.Node, f *wire.Frame) {
 		p.stored = at.Seq
 	case n.Pos != 0:
 		p.pos = n.Pos
-	default:
+	case n.Sum == 0:
 		return // an ordinary group message or broadcast
 	}
 	p.trim()
+	f.Sum = n.Sum
 	f.Pos = p.pos
 	f.Stored = p.stored
 	f.Groups = p.groups

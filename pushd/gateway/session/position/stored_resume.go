@@ -39,7 +39,7 @@ func (m *Mailboxes) resume(slot uint32, c *conn.Conn, user, last string, groups,
 		each.Came = cmp.Or(p.Came, each.Came)
 	}
 	m.due.schedule(slot)
-	earlier := p.Epoch != m.node.Epoch && m.store.Inbox.Alone()
+	earlier := !wire.IsFrom(p.Epoch, m.node.Epoch) && m.store.Inbox.Alone()
 	m.resumeAt(slot, b, user, p.Stored, earlier, ack)
 	g := m.table.box(slot, toGroups)
 	switch {

@@ -91,6 +91,7 @@ func New(r *conn.Records, messages *conn.Store, access *conn.Access, fleet conn.
 	t.logs = &GroupLogs{
 		conns: r, node: r.Node(), loop: r.Loop, queues: r.Queues, tracker: t, out: out,
 		starting: map[push.Handle][]*groupReplay{},
+		sums:     conn.NewColumn[sumState](r),
 		polls:    map[push.Handle][]grouplog.Log{},
 	}
 	return t, nil
@@ -144,6 +145,7 @@ func (t *Tracker) GroupJoined(slot uint32, group string) {
 // GroupLeft undoes GroupJoined.
 func (t *Tracker) GroupLeft(slot uint32, group string) {
 	t.logs.leave(slot, group)
+	t.logs.updateSum(slot, t.conns.Conn(slot))
 	t.stored.shards.removeName(true, group)
 }
 
@@ -152,6 +154,8 @@ func (t *Tracker) Leave(slot uint32, c *conn.Conn) {
 	t.stored.shards.eachName(slot, c, t.stored.shards.removeName)
 	t.stored.removeAll(slot)
 	t.logs.leaveAll(slot)
+	t.logs.setSumState(slot, sumState{})
+	t.out.StartSum(slot, 0)
 	delete(t.replaying, slot)
 	delete(t.resends, slot)
 	delete(t.pollWaits, slot)
@@ -189,7 +193,7 @@ func (t *Tracker) Refill(slot uint32, c *conn.Conn, empty bool) bool {
 		return false
 	}
 	t.stored.backlog.drained(slot)
-	return !t.logs.advance(slot, c) && !t.resendLast(slot, c)
+	return !t.logs.advance(slot, c) && !t.resendLast(slot, c) && !t.logs.tellSum(slot, c)
 }
 
 // Tick does the periodic work.

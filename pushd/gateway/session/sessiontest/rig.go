@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -201,6 +202,18 @@ func (r *Rig) SendGroup(group, data string, receipt uint32) {
 
 const Everyone = "*"
 
+// SendLogged publishes a number to a group, or a broadcast if the name is empty, and adds it to the log.
+func (r *Rig) SendLogged(group string, data int) {
+	msg, route := r.Node.Router.SendLogged([]byte(group), r.Message(strconv.Itoa(data), slab.Meta{}), uint64(data))
+	item := reactor.Item{Kind: reactor.KindGroup, H: reactor.ToGroup(route.Group, uint32(route.Tag)), Msg: msg, Pos: route.Place}
+	if route.Everyone {
+		item.Kind = reactor.KindAll
+	}
+	if !route.On.Has(0) || r.Loop.Post([]reactor.Item{item}) == 0 {
+		r.Node.Messages.Release(msg)
+	}
+}
+
 func (r *Rig) route(user string, ref slab.Ref) (int, error) {
 	hs, pos, _ := r.Node.Router.Route([]byte(user), ref, 0, nil)
 	var items []reactor.Item
@@ -361,6 +374,9 @@ func (c *Client) ExpectType(typ string) Frame {
 func (c *Client) ExpectData(data string) Frame {
 	c.T.Helper()
 	f := c.Read()
+	for f.Str("type") == "ping" && f.Str("pos") != "" { // the connection's groups have changed
+		f = c.Read()
+	}
 	if got := fmt.Sprint(f["data"]); got != data {
 		c.T.Fatalf("frame %v, want data %q", f, data)
 	}
