@@ -8,9 +8,17 @@ type removal struct {
 	stamp       int64
 }
 
-// Readmitted must be called when a user is in a group. If the user has been removed from it before, it returns the time
-// since which this node knows that they are back. Otherwise it returns the zero time.
+// Readmitted must be called when a user is in a group. If the user has been removed from it or erased before, it returns
+// the time since which this node knows that they are back. Otherwise it returns the zero time.
 func (r *Record) Readmitted(user, group string) time.Time {
+	since := r.backInGroup(user, group)
+	if e, erased := r.erasureOf(user); erased && group != "" && e.Stamp > since.UnixMicro() {
+		return time.UnixMicro(e.Stamp)
+	}
+	return since
+}
+
+func (r *Record) backInGroup(user, group string) time.Time {
 	bucket := bucketOf(user)
 	e, known := r.find(bucket, user, group)
 	switch {
