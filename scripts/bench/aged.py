@@ -12,7 +12,7 @@ lower age falls into the short measured part, so its CPU time is higher than tha
   scripts/bench/aged.py --measure 45 --bytes 4000     2 GiB, in a fraction of the time
   scripts/bench/aged.py                           2 GiB: about 3.2 hours, and up to 8 GiB of disk for each replica
   scripts/bench/aged.py --size 48                 about 5 minutes; in a smaller store, nothing gets old enough to expire
-  scripts/bench/aged.py --single-host --size 48 --measure 10
+  scripts/bench/aged.py --size 48 --measure 10
   scripts/bench/aged.py --replicas 3 --pushd /tmp/old/pushd
   scripts/bench/aged.py --centrifugo --memory 8192    needs centrifugo and redis-server; has no acknowledgements or follows
 """
@@ -83,7 +83,7 @@ class Pushfleet:
         self.pushctl = Path(options.pushd).with_name("pushctl")
         self.nodes: list[Node] = []
         for number in range(options.replicas):
-            self.nodes.append(Node(options, folder, number, *(["--inbox-sync", "0s"] if options.single_host else [])))
+            self.nodes.append(Node(options, folder, number))
             cleanup.callback(self.nodes[-1].group.remove)
             cleanup.callback(self.nodes[-1].kill)
         self.processes: list[Process] = list(self.nodes)
@@ -318,7 +318,6 @@ def main() -> None:
     p.add_argument("--bytes", type=int, default=1000, help="size of a message (1000)")
     p.add_argument("--measure", type=float, default=float("inf"), metavar="SECONDS", help="measure only this much of each turnover (all of it)")
     p.add_argument("--replicas", type=int, choices=[1, 3], default=1)
-    p.add_argument("--single-host", action="store_true", help="sync each write of the one replica, as a host from pushctl init does")
     p.add_argument("--memory", type=int, default=1024, help="memory limit of each node in MiB (1024)")
     p.add_argument("--pushd", type=os.path.abspath, default=str(root / "bin/pushd"), help="pushctl must be in the same folder")
     p.add_argument("--plot", type=Path, default=root / "bin/aged.svg", help="the file for the plot (bin/aged.svg)")

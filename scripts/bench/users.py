@@ -12,6 +12,7 @@ and pushctl, or "centrifugo", which needs centrifugo and redis-server on the PAT
   scripts/bench/users.py --users 30000 --for 10s --steps storm    all users return at once, without a CPU quota
   scripts/bench/users.py --no-stored --rounds 3 bin /tmp/old centrifugo
   scripts/bench/users.py --users 300000 --traffic 33% --heartbeat 120 --steps upgrade,drain,kill
+  scripts/bench/users.py --no-stored --users 30000 --steps redis centrifugo
   scripts/bench/users.py --overload                         logins at ten times the rate that the nodes can serve
 """
 import argparse
@@ -38,7 +39,7 @@ from prepare import isolate
 
 NET, SOURCES = "10.77.0.", "10.78.0.0/16"
 OVERLOAD_CORES = 0.12  # of each node, so that the clients can offer ten times its peak
-STEPS = "upgrade", "drain", "stop", "kill", "storm", "cut"
+STEPS = "upgrade", "drain", "stop", "kill", "storm", "cut", "redis"
 MIXED = ["--proto", "ws,sse=20%,poll=10%", "--asleep", "5%"]
 PROXY = NET + "254:8443"
 Figures = dict[str, float]
@@ -190,9 +191,8 @@ class Centrifugo:
 
     def __init__(self, options: argparse.Namespace, folder: Path, cleanup: ExitStack) -> None:
         self.hosts = [Host(1 + n, folder, cleanup) for n in range(max(3, 2 + options.users // (descriptors() - 1000)))]
-        redis = Host(100, folder, cleanup)
-        redis.start(redis.group, "redis-server", "--bind", redis.address, "--protected-mode", "no", "--save", "")
-        wait("Redis", lambda: run("redis-cli", "-h", redis.address, "ping"))
+        redis = self.broker = Host(100, folder, cleanup)
+        self.start_redis()
         self.measured = [host.group for host in [*self.hosts, redis]]
         self.config = folder / "centrifugo.json"
         self.config.write_text(json.dumps({
@@ -210,6 +210,17 @@ class Centrifugo:
 
     def start(self, host: Host) -> None:
         host.start(host.group, "centrifugo", "-c", self.config)
+
+    def start_redis(self) -> None:
+        host = self.broker
+        host.start(host.group, "redis-server", "--bind", host.address, "--protected-mode", "no", "--save", "")
+        wait("Redis", lambda: run("redis-cli", "-h", host.address, "ping"))
+
+    def redis(self) -> None:
+        """Kills Redis like a node. It has no replica, and saves nothing."""
+        kill(self.broker.group)
+        time.sleep(5)
+        self.start_redis()
 
 
 def descriptors() -> int:
