@@ -43,6 +43,7 @@ func TestBackupAndRestore(t *testing.T) {
 	checkLoadInBackup(t, file, confirmed)
 	s.verify("the backup", s.laptops)
 
+	gateway.proc.Pause() // so that it has to read the next messages from a store that lacks its users' admissions
 	for _, n := range stores {
 		n.proc.Kill()
 		if err := os.RemoveAll(filepath.Join(n.state, "inbox")); err != nil {
@@ -52,8 +53,10 @@ func TestBackupAndRestore(t *testing.T) {
 	for _, n := range stores {
 		n.run()
 	}
-	f.healthy()
 	s.storeForAll(s.groups[:1]) // into the empty store
+	gateway.proc.Resume()
+	f.healthy()
+	s.verify("the empty store", s.laptops)
 	whole, err := os.ReadFile(file)
 	if err != nil || os.WriteFile(file+".cut", whole[:len(whole)/2], 0o600) != nil {
 		t.Fatal("cannot truncate the backup", err)

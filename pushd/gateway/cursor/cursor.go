@@ -26,6 +26,7 @@ type Cursor struct {
 	answered bool `handover:"rebuilt"` // the store has answered a fetch
 	stale    bool `handover:"rebuilt"` // the fetch under way is out of date
 	restored bool `handover:"rebuilt"` // see store.Ask.KnowsRestore
+	caughtUp bool `handover:"rebuilt"` // see CaughtUp
 }
 
 // Action is the caller's next step.
@@ -46,10 +47,21 @@ const (
 func New(came uint64) Cursor { return Cursor{Came: came, Unread: true} }
 
 // Resume sets the position that a client has sent. The messages after it are to be fetched.
-func (c *Cursor) Resume(at uint64) { c.At, c.Known, c.Unread = at, true, true }
+func (c *Cursor) Resume(at uint64) { c.At, c.Known, c.Unread, c.caughtUp = at, true, true, false }
 
 // StartLive sets the position to the node's own, after which all messages come live.
-func (c *Cursor) StartLive(last uint64) { c.At, c.Known, c.Unread = last, true, false }
+func (c *Cursor) StartLive(last uint64) {
+	c.At, c.Known, c.Unread, c.caughtUp = last, true, false, true
+}
+
+// CaughtUp reports whether the subscription has had all its names since before the messages that follow At.
+func (c *Cursor) CaughtUp() bool { return c.caughtUp }
+
+// Widen records that the subscription has gained a name, or changed its store, at a position. 0 is unknown.
+func (c *Cursor) Widen(at uint64) {
+	c.caughtUp = c.caughtUp && c.At == at && at != 0
+	c.Invalidate()
+}
 
 // Restart forgets the position, as New does, and discards a fetch that is under way.
 func (c *Cursor) Restart(came uint64) {
@@ -66,7 +78,7 @@ func (c *Cursor) Rewind(end, lost uint64) bool {
 	return true
 }
 
-// Invalidate discards a fetch that is under way, because the subscription has gained a group.
+// Invalidate discards a fetch that is under way, because its response may be out of date.
 func (c *Cursor) Invalidate() { c.stale = c.fetching }
 
 // Behind reports whether the store may have messages that the cursor lacks.
@@ -159,6 +171,7 @@ func (c *Cursor) Finish(got *store.Batch, from uint64) Action {
 	}
 	switch {
 	case !c.Behind():
+		c.caughtUp = true
 		return None
 	case c.At == from:
 		return Backoff

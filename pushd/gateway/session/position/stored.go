@@ -139,7 +139,7 @@ func (m *Mailboxes) addGroups(slot uint32) {
 		return
 	}
 	if b := m.table.box(slot, toGroups); b != nil {
-		b.Invalidate()
+		b.Widen(m.shards.reader(b.shard).Last())
 		return
 	}
 	b := m.add(slot, toGroups)

@@ -123,7 +123,9 @@ func (r *backlog) fetch(slot uint32, c *conn.Conn, b *mailbox) {
 		if b.unrecorded != 0 {
 			r.tracker.admissions.confirm(slot, c)
 		}
-		q.Limited = r.tracker.admissions.limited(slot, c)
+		if !b.CaughtUp() { // otherwise it only reads what it would have got live, even from a store that has lost its admissions
+			q.Limited = r.tracker.admissions.limited(slot, c)
+		}
 		q.Users = slices.DeleteFunc(r.conns.Users(slot), func(u string) bool { return r.shards.shardOf(u) != b.shard })
 		q.Followers = r.tracker.follows.followers(slot)
 		if q.Floor {

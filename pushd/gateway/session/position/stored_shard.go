@@ -99,7 +99,7 @@ func (m *Mailboxes) moveBoxes(slot uint32, c *conn.Conn, groupMoved bool) {
 		b.held = false
 		b.earlier = false
 		b.Unread = true
-		b.Invalidate()
+		b.Widen(0)
 	}
 	if !c.Receiving() {
 		return
