@@ -57,12 +57,15 @@ func (p *libraryPublisher) run(ctx context.Context) {
 		urls = append(urls, "http://"+n.id)
 	}
 	library := publish.New(urls, publish.Options{Transport: p})
+	const waitingMax = 200 // on a slow machine, the library would give up a longer backlog unsent
+	var queued int64
 	for ctx.Err() == nil {
 		for range 1 + p.rand.IntN(30) {
 			to, class := p.draw()
-			if to.toAll() {
+			if to.toAll() || queued-p.results.Load() >= waitingMax {
 				continue
 			}
+			queued++
 			n, s := p.begin(to, class)
 			m := publish.Message{User: s.User, Users: s.Users, Group: s.Group, ID: s.ID, Class: s.Class, Data: s.Data}
 			err := library.Queue(context.Background(), m, func(r publish.Result, err error) {
