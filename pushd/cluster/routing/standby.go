@@ -108,11 +108,20 @@ func (sb *standbys) offerAgain(id partition.ID) {
 		if now-sb.dueAt > 2*sb.pause {
 			sb.pause = 0
 		}
-		sb.pause = min(max(2*sb.pause, sb.host.Limits().Silence/3), pauseMax)
+		sb.pause = min(max(2*sb.pause, sb.pauseMin()), pauseMax)
 		sb.due, sb.dueAt = make([]bool, partition.Last+1), now+sb.pause
 	}
 	sb.due[id] = true
 }
+
+// offerSoon schedules the offers to a new standby. It ends a long pause, because that standby has not failed yet.
+func (sb *standbys) offerSoon(id partition.ID) {
+	sb.offerAgain(id)
+	sb.pause = sb.pauseMin()
+	sb.dueAt = min(sb.dueAt, sb.host.Now()+sb.pause)
+}
+
+func (sb *standbys) pauseMin() time.Duration { return sb.host.Limits().Silence / 3 }
 
 // restartAt is called when a member may have lost what this node has offered.
 func (sb *standbys) restartAt(p *peer) {
@@ -186,7 +195,7 @@ func (sb *standbys) choose(all bool) {
 		}
 		sb.byPartition[i] = next
 		if next != nil {
-			sb.offerAgain(id)
+			sb.offerSoon(id)
 		}
 		if sb.used[id] && old != nil && sb.bySlot[old.slot] == old {
 			left.add(old, id)

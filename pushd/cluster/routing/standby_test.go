@@ -175,3 +175,19 @@ func TestStoppingStandbyPassesOnTheLogsThatOnlyItHolds(t *testing.T) {
 		t.Error("the position has outlived the message that its client lacks")
 	}
 }
+
+func TestNewStandbyGetsItsOffersSoonAfterManyChangesOfMembers(t *testing.T) {
+	w, _ := newHoldingWorld(t, 3)
+	n, other := w.nodes[0], w.nodes[1]
+	name := ownedBy(other)
+	for change := range 8 {
+		n.do(func() { n.OffersDue() })
+		other.do(func() { other.SetOwning(change%2 == 1) })
+		w.run(silence)
+		var due func(partition.Name) bool
+		n.do(func() { due = n.OffersDue() })
+		if change%2 == 0 && (due == nil || !due(name)) {
+			t.Fatalf("after change %d, the log has not been offered to its new standby", change+1)
+		}
+	}
+}
