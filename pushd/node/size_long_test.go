@@ -9,5 +9,5 @@ func TestAtFullSize(t *testing.T) {
 	t.Run("long lists", TestLongListsFromTheKeepers)
 	t.Run("moving", TestMovingIsExact)
 	t.Run("losses", TestEveryLossIsReported)
-	t.Run("polls", TestPollsMissNothingUnawares)
+	t.Run("polls", TestPollsMissNothing)
 }
