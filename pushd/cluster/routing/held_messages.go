@@ -14,8 +14,7 @@ import (
 func (gw *gateway) checkRepeat(m *Message) {
 	h := &gw.held
 	if len(h.of(m.To)) > 0 {
-		step, _ := h.host.Identify(m.Body)
-		if !slices.ContainsFunc(h.messages[m.To], func(old HeldMessage) bool { return old.Step == step }) {
+		if step, _ := h.host.Identify(m.Body); !hasStep(h.messages[m.To], step) {
 			gw.dropHeld(m.To)
 		}
 	}
@@ -30,8 +29,9 @@ func (gw *gateway) hold(m *Message, now time.Duration) bool {
 	}
 	step, id := h.host.Identify(m.Body)
 	messages := h.messages[m.To]
-	if id != 0 && hasID(messages, id, now-gw.host.Limits().DedupWindow) {
-		for _, c := range copies { // a gateway that lacks the first attempt counts the publisher's retry
+	// A message that its entry node sends again can be in the log already, because it came with a gateway's copy.
+	if m.rerouted && hasStep(messages, step) || id != 0 && hasID(messages, id, now-gw.host.Limits().DedupWindow) {
+		for _, c := range copies { // a gateway that lacks the first attempt counts this one
 			if !c.isOver() {
 				h.noteMissing(c.offerKey)
 			}
@@ -91,6 +91,10 @@ func (gw *gateway) heldOutcome(name partition.Name, now time.Duration) message.O
 		return message.Kept
 	}
 	return message.Absent
+}
+
+func hasStep(messages []HeldMessage, step uint64) bool {
+	return slices.ContainsFunc(messages, func(m HeldMessage) bool { return m.Step == step })
 }
 
 func hasID(messages []HeldMessage, id uint64, since time.Duration) bool {
