@@ -193,10 +193,11 @@ func (is *isolation) end(unconfirmed bool, silence time.Duration) {
 	}
 }
 
-// awaitsMarkers reports whether this node has failed, and may have missed messages without knowing yet.
+// awaitsMarkers reports whether this node has failed, and will soon know whether it has missed messages. A node that
+// lacks members learns that only when the keepers list them.
 func (is *isolation) awaitsMarkers() bool {
 	is.noticeAbsence()
-	return is.episode != nil && is.episode.ownFault && is.view.Side() == view.Majority
+	return is.episode != nil && is.episode.ownFault && is.view.Side() == view.Majority && !is.incomplete
 }
 
 // knowsOfStrangers reports whether a node that has left this node out may have sent messages.

@@ -180,10 +180,15 @@ func (ow *owner) onRecall(from *peer, r *reader) {
 			worsen(recallRetry)
 		}
 	}
+	var doubtful [][]byte // of holders that may lack messages; they count only if no other holder has the log
 	waiting := 1
 	ow.serving++
 	finish := func() {
 		if waiting--; waiting == 0 {
+			if answer.payloads == nil && doubtful != nil {
+				answer.payloads = doubtful
+				worsen(recallInexact)
+			}
 			if check(); answer.Results[0] == recallRetry {
 				answer.payloads = nil
 			}
@@ -202,9 +207,12 @@ func (ow *owner) onRecall(from *peer, r *reader) {
 		waiting++
 		w := writer{kindRead}
 		w.uint(ow.requests.ask(holder, nil, func(a *Answer) {
-			if a == nil { // a gateway that has stopped has passed its buffers on
+			switch {
+			case a == nil: // a gateway that has stopped has passed its buffers on
 				worsen(recallRetry)
-			} else {
+			case a.result(0) == recallInexact:
+				doubtful = append(doubtful, a.payloads...)
+			default:
 				worsen(a.result(0))
 				answer.payloads = append(answer.payloads, a.payloads...)
 			}
