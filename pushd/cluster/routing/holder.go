@@ -105,7 +105,10 @@ func (hd *holder) ask(o *offer) {
 			delete(hd.asking, o.offerKey)
 			copied := exact && len(answers) == 1 && hd.offered[o.gateway] && gw.applyCopy(o.offerID, answers[0])
 			if !copied {
-				gw.dropCopies(o.name, func(c *heldCopy) bool { return c.state == copyAsked && c.gateway == o.gateway })
+				gw.removeCopies(o.name, func(c *heldCopy) bool { return c.state == copyAsked && c.gateway == o.gateway })
+			}
+			if !copied && !o.passed { // a stopping node learns of the failure from its fence
+				gw.held.noteMissing(o.offerKey)
 			}
 			hd.end(o, copied || exact && len(answers) == 0) // without an answer, the log has ended meanwhile
 			hd.start()
