@@ -180,7 +180,9 @@ func (ow *owner) onRecall(from *peer, r *reader) {
 			worsen(recallRetry)
 		}
 	}
-	var doubtful [][]byte // of holders that may lack messages; they count only if no other holder has the log
+	// A group has the same positions on all nodes, so a holder that may lack messages counts only if no other holder
+	// has the log. A user's position belongs to the gateway that has issued it.
+	var doubtful [][]byte
 	waiting := 1
 	ow.serving++
 	finish := func() {
@@ -210,7 +212,7 @@ func (ow *owner) onRecall(from *peer, r *reader) {
 			switch {
 			case a == nil: // a gateway that has stopped has passed its buffers on
 				worsen(recallRetry)
-			case a.result(0) == recallInexact:
+			case a.result(0) == recallInexact && !name.IsUser():
 				doubtful = append(doubtful, a.payloads...)
 			default:
 				worsen(a.result(0))
