@@ -358,12 +358,17 @@ func (ow *owner) deliverAt(gateway *peer, f *fanOut, which []int) {
 
 // spareStandby replaces the messages that an unreachable gateway needs only as a standby with markers, and returns
 // the others. A missing standby is no missing recipient, so the publisher does not hear of it. If this node fails with
-// its markers, the hello of a third node tells the standby of its outage.
+// its markers, the hello of a third node tells the standby of its outage. That does not hold if this node may be the one
+// that is cut off: its clients can then resume from the standby's log, which lacks the messages.
 func (ow *owner) spareStandby(f *fanOut, gateway *peer, which []int) (needed []int) {
+	now := ow.host.Now()
+	if f.reliedAt == 0 || ow.steadyFor(now) < now-f.reliedAt || len(ow.sorted) <= 2 {
+		return which
+	}
 	var spared []int
 	for _, i := range which {
 		m := &f.batch.Messages[i]
-		if s := ow.subscriber(m.To, gateway); s != nil && s.onlyHolds && !m.Everywhere && f.reliedAt != 0 && len(ow.sorted) > 2 {
+		if s := ow.subscriber(m.To, gateway); s != nil && s.onlyHolds && !m.Everywhere {
 			spared = append(spared, i)
 		} else {
 			needed = append(needed, i)
