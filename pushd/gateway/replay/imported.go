@@ -16,19 +16,35 @@ type imported struct {
 	at  uint32 // ms clock
 }
 
-// importedMS is how long the IDs are kept: longer than an entry node resends a message by default.
-const importedMS = 60_000
+// ImportedMS is how long the IDs are kept: longer than an entry node resends a message by default.
+const ImportedMS = 60_000
 
-// ImportIDs records the messages of a snapshot for Imported. The buffer must have no other client than those of
-// the snapshot, because another client could still need the messages.
-func (b Buffer) ImportIDs(s *Snapshot) {
+// IDs returns the messages that a snapshot's client has had or is about to get, oldest first.
+func (s *Snapshot) IDs() []uint64 {
 	ids := slices.Clone(s.earlier)
 	for _, e := range s.entries {
 		if e.id > segmentMax && !slices.Contains(s.earlier, e.id) {
 			ids = append(ids, e.id)
 		}
 	}
-	if len(ids) > 0 {
+	return ids
+}
+
+// IDAt returns the ID of the message at a position, or 0.
+func (b Buffer) IDAt(pos uint32) uint64 {
+	at := b.First()
+	for e := range b.all {
+		if at++; at == pos && e.msg != 0 {
+			return e.id
+		}
+	}
+	return 0
+}
+
+// ImportIDs records the messages of a snapshot for Imported. The buffer must have no other client than those of
+// the snapshot, because another client could still need the messages.
+func (b Buffer) ImportIDs(s *Snapshot) {
+	if ids := s.IDs(); len(ids) > 0 {
 		limit := 2 * int(b.shard.pool.config.MessagesMax.Get())
 		b.shard.imported[b.index] = imported{ids[max(0, len(ids)-limit):], b.shard.now()}
 	}
@@ -41,9 +57,9 @@ func (b Buffer) Imported(id uint64) bool {
 
 // ExpireImports frees old IDs. Call it about once a second.
 func (s *Shard) ExpireImports(now uint32) {
-	if len(s.imported) == 0 || msclock.Since(now, s.sweptAt) < importedMS/4 {
+	if len(s.imported) == 0 || msclock.Since(now, s.sweptAt) < ImportedMS/4 {
 		return
 	}
 	s.sweptAt = now
-	maps.DeleteFunc(s.imported, func(_ uint32, i imported) bool { return msclock.Since(now, i.at) >= importedMS })
+	maps.DeleteFunc(s.imported, func(_ uint32, i imported) bool { return msclock.Since(now, i.at) >= ImportedMS })
 }

@@ -24,6 +24,8 @@ type Resume struct {
 	Dropped  uint32    // see Buffer.NoteDrops
 	Pos      uint32    // the newest position; live messages have later positions
 	Skew     uint32    // of Pos
+	// Brought has the IDs of the client's messages from another node, if the user's other clients may still need them.
+	Brought []uint64
 
 	from    Place // before Messages
 	absence absence

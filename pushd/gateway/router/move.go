@@ -35,10 +35,15 @@ func (r *Router) ResumeFrom(q *replay.Request, snapshot *replay.Snapshot, out *r
 	out.Gap, out.Messages, out.Pos = true, nil, q.LoginPos
 	r.withBuffer(q.User, func(b replay.Buffer) {
 		b.ResumeFrom(q, snapshot, out)
+		if snapshot == nil {
+			return
+		}
 		// Route then drops further copies of the snapshot's messages, which only another client of the user could need.
 		s, _ := r.lookup([]byte(q.User))
-		if _, sessions := s.holds(b.Owner(), 0); snapshot != nil && sessions <= 1 && !b.HasAbsentClient() {
+		if _, sessions := s.holds(b.Owner(), 0); sessions <= 1 && !b.HasAbsentClient() {
 			b.ImportIDs(snapshot)
+		} else {
+			out.Brought = snapshot.IDs()
 		}
 	})
 }

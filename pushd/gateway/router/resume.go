@@ -34,6 +34,12 @@ func (r *Router) Missed(h push.Handle, head Link, after, before uint32) (missed 
 	return missed, gap
 }
 
+// IDAt is described at replay.Buffer.
+func (r *Router) IDAt(h push.Handle, head Link, pos uint32) (id uint64) {
+	r.withConnBuffer(h, head, func(_ *shard, b replay.Buffer) { id = b.IDAt(pos) })
+	return id
+}
+
 // Continue returns the rest of a replay after a position.
 func (r *Router) Continue(h push.Handle, head Link, after uint32) *replay.Resume {
 	q := &replay.Resume{Pos: after, Gap: true}

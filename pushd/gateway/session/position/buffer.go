@@ -24,7 +24,7 @@ func (t *Tracker) ToUser(slot uint32, c *conn.Conn, msg slab.Ref, at replay.Plac
 	}
 	if at.Pos != 0 && c.Is(conn.FlagResume) {
 		isNew := t.advance(slot, c, at)
-		if !isNew {
+		if !isNew || t.skipBrought(slot, c, at.Pos) {
 			t.queues.Bin().Release(msg)
 			return push.DropNone
 		}

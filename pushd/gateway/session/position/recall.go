@@ -84,6 +84,7 @@ func (t *Tracker) finishRecall(h push.Handle, query *replay.Request, buffer *rep
 		t.out.Event(slot, c, protocol.Ping{Pos: start})
 	}
 	t.retries.watch(slot, q.Messages)
+	t.brought.note(slot, q.Brought, t.loop.Now())
 	t.replay(slot, c, q, r.last, start)
 	t.stored.due.schedule(slot)
 	t.conns.MarkDirty(slot)

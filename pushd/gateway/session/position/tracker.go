@@ -42,6 +42,7 @@ type Tracker struct {
 	logs    *GroupLogs
 	follows *follows
 	retries retries
+	brought brought
 
 	admissions admissions
 
@@ -78,6 +79,7 @@ func New(r *conn.Records, messages *conn.Store, access *conn.Access, fleet conn.
 		recalls:   map[push.Handle]*recall{},
 		resends:   map[uint32]resend{},
 		pollWaits: map[uint32]pollWait{},
+		brought:   brought{bySlot: map[uint32]broughtIDs{}},
 	}
 	t.follows = &follows{conns: r, node: r.Node(), store: messages, tracker: t}
 	t.admissions = admissions{tracker: t}
@@ -160,6 +162,7 @@ func (t *Tracker) Leave(slot uint32, c *conn.Conn) {
 	delete(t.resends, slot)
 	delete(t.pollWaits, slot)
 	delete(t.retries.bySlot, slot)
+	delete(t.brought.bySlot, slot)
 }
 
 // Announce pauses a connection's output until the other nodes route the messages of these users and groups to this
@@ -202,6 +205,7 @@ func (t *Tracker) Tick() {
 	t.admissions.tick()
 	t.endOverduePauses()
 	t.retries.expire(t.loop.Now())
+	t.brought.expire(t.loop.Now())
 }
 
 // Due handles the deadlines conn.DueStore and conn.DueReplay.
