@@ -1,7 +1,6 @@
 package routing
 
 import (
-	"maps"
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
@@ -45,18 +44,27 @@ func (gw *gateway) reportUnheard() {
 }
 
 // onMarkers spares the subscriptions that the sender knew before the outage. Its outdatedMarkers come
-// before it confirms the hello that ends the outage.
+// before it confirms the hello that ends the outage. Once the sender has confirmed anything, its confirmations decide
+// instead of the markers' times, which a slow link shifts.
 func (gw *gateway) onMarkers(from *peer, r *reader) {
 	m := readMarkers(r, gw.host.Now())
 	gw.loseHeld(&m)
 	if from.firstHello != 0 && from.confirmed >= from.firstHello {
-		known := func(id partition.ID, since time.Duration) bool {
-			return since != always && gw.subscribedBefore(id, from.confirmed)
-		}
-		maps.DeleteFunc(m.partitions, known)
-		maps.DeleteFunc(m.names, func(name partition.Name, since time.Duration) bool { return known(name.Partition(), since) })
+		keepUnknown(m.partitions, func(id partition.ID) bool { return gw.subscribedBefore(id, from.confirmed) })
+		keepUnknown(m.names, func(name partition.Name) bool { return gw.subscribedBefore(name.Partition(), from.confirmed) })
 	}
 	gw.applyMarkers(m)
+}
+
+// keepUnknown deletes the markers with a time whose subscriptions were known, and makes all others count.
+func keepUnknown[K comparable](marked map[K]time.Duration, known func(K) bool) {
+	for key, since := range marked {
+		if since != always && known(key) {
+			delete(marked, key)
+		} else {
+			marked[key] = always
+		}
+	}
 }
 
 // applyMarkers is the only source of gaps in this package.
