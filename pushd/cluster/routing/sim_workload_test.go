@@ -136,6 +136,7 @@ func (s script) simulateWith(workload func(*cluster) SimWorkload) *cluster {
 		c.clock.run(time.Second)
 	}
 	c.clock.run(2*silence + time.Second) // the search of a group log may first wait for the round that is running
+	c.awaitRest()                        // a round of offers to a standby can begin at any time
 	h := &testdelivery.History{Nodes: len(c.machines), GapMax: gapMax, Messages: c.recordMessages(), Failures: c.failures(), Takeovers: s.takeovers()}
 	for i := range h.Messages {
 		m := &h.Messages[i]
@@ -168,8 +169,10 @@ func (s script) takeovers() (all []testdelivery.Takeover) {
 		if (f.kind == "crash" || f.kind == "restart") && f.length > lease-silence { // the keepers remove the node
 			add(f.at+lease, f.at+lease)
 		}
-		if back := s.keepersBack(f.at + f.length); f.kind != "keepers" && f.length > lease-silence && back > f.at+f.length {
-			add(back, back) // only the keepers bring a removed node back
+		for _, end := range []time.Duration{f.at + f.length, f.at + f.length + silence} { // a stop delays the next start
+			if back := s.keepersBack(end); f.kind != "keepers" && f.length > lease-silence && back > end {
+				add(back, back) // only the keepers bring a removed node back
+			}
 		}
 		switch {
 		case f.kind == "keepers":
