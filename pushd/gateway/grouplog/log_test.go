@@ -340,3 +340,27 @@ func TestBusyGroupsLeaveTheLogOfAQuietGroup(t *testing.T) {
 		}
 	})
 }
+
+func TestSearchCopiesAnotherLogIfTheChosenOneEnds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 3)
+		holders, searcher := w.gateways[:2], w.gateways[2]
+		for _, g := range holders {
+			g.Open("room").Search(nil, func() {})
+			w.settle()
+		}
+		var first *Position
+		for _, g := range holders {
+			_, first = g.add(1)
+			g.add(2)
+		}
+		searcher.Open("room").Search(first, func() {})
+		w.step() // both holders respond
+		w.step() // the searcher asks the first one for its messages
+		w.gateways = w.gateways[1:]
+		w.settle()
+		if _, ok := searcher.Open("room").Find(*first); !ok {
+			t.Error("the position is unknown, although the second holder has it")
+		}
+	})
+}

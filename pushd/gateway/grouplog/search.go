@@ -46,13 +46,15 @@ type round struct {
 	requests []request
 	from     string // epoch of the gateway whose messages are to be copied
 	busy     int    // times that the only other logs had no positions yet
+	restarts int    // times that the log to be copied was gone
 	waited   bool   // for a loss to become known
 }
 
 const (
-	wantsMax  = 16 // positions in a query; clients that return together have similar ones
-	busyMax   = 100
-	busyPause = 20 * time.Millisecond
+	wantsMax    = 16 // positions in a query; clients that return together have similar ones
+	restartsMax = 2
+	busyMax     = 100
+	busyPause   = 20 * time.Millisecond
 
 	roundingMax = 2 * time.Millisecond // of an age that has passed through the clocks of two nodes
 )
@@ -187,6 +189,10 @@ func (l *activeLog) decide(r *round, answers [][]byte, exact bool) (pause time.D
 		r.waited = true
 		return (*l.set.peers.Load()).LossDelay(), true
 	case !exact || l.cut == 0:
+	case copying && (best == nil || best.epoch != r.from) && r.restarts < restartsMax: // that log has ended meanwhile
+		r.from = ""
+		r.restarts++
+		return 0, true
 	case best == nil && busy && !l.agreed && r.busy < busyMax:
 		r.busy++
 		return busyPause, true
