@@ -27,17 +27,19 @@ func TestSimulatedClients(t *testing.T) {
 
 // The same clients also resume broadcasts and the groups that are assigned to them.
 func TestSimulatedClientsWithAllPositions(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		plain := workloads()
-		routing.CheckWorkload(t, func(c *routing.SimCluster) routing.SimWorkload {
-			w := plain(c).(*workload)
-			for _, cl := range w.clients {
-				cl.positions = map[string]string{"": "", cl.member + cl.followed: ""}
-				cl.stale = map[string]bool{}
-			}
-			return w
-		})
-	})
+	synctest.Test(t, func(t *testing.T) { routing.CheckWorkload(t, workloadsWithAllPositions()) })
+}
+
+func workloadsWithAllPositions() func(*routing.SimCluster) routing.SimWorkload {
+	plain := workloads()
+	return func(c *routing.SimCluster) routing.SimWorkload {
+		w := plain(c).(*workload)
+		for _, cl := range w.clients {
+			cl.positions = map[string]string{"": "", cl.member + cl.followed: ""}
+			cl.stale = map[string]bool{}
+		}
+		return w
+	}
 }
 
 func TestSimulatedClientScripts(t *testing.T) {
@@ -48,7 +50,11 @@ func TestSimulatedClientScripts(t *testing.T) {
 	for _, file := range files {
 		t.Run(filepath.Base(file), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				if problems := routing.RunWorkload(t, file, workloads()); len(problems) > 0 {
+				workload := workloads
+				if strings.HasPrefix(filepath.Base(file), "all-positions-") {
+					workload = workloadsWithAllPositions
+				}
+				if problems := routing.RunWorkload(t, file, workload()); len(problems) > 0 {
 					t.Error(strings.Join(problems, "\n"))
 				}
 			})

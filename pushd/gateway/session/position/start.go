@@ -182,11 +182,15 @@ func (s *Start) resumeFromPeer(p wire.Pos, timeoutMS uint32) {
 	t.startRecall(s.slot, &recall{query: query, last: s.last, incomplete: s.incomplete, timeoutMS: timeoutMS, holdsOutput: s.mayOweGroupGap()})
 }
 
-// mayOweGroupGap reports whether a subscription without a position may need a gap. Once the client has a position in
-// that group, no later resume would report what it has missed.
+// mayOweGroupGap reports whether a subscription without a position may need a gap, be it a requested or an implicit
+// one. Once the client has a position there, no later resume would report what it has missed.
 func (s *Start) mayOweGroupGap() bool {
-	return slices.ContainsFunc(s.request.Subscriptions, func(sub wire.Subscription) bool {
-		return sub.Position == "" && slices.Contains(s.resume.Groups, sub.Group)
+	implicit, requested := s.conn.Is(conn.FlagAllPositions), s.request.Subscriptions
+	return implicit && !s.resume.ResumesBroadcasts || slices.ContainsFunc(s.resume.Groups, func(group string) bool {
+		if at := slices.IndexFunc(requested, func(sub wire.Subscription) bool { return sub.Group == group }); at >= 0 {
+			return requested[at].Position == ""
+		}
+		return implicit && !s.resumesByLog(group)
 	})
 }
 
