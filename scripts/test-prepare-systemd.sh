@@ -65,21 +65,21 @@ released_package() {
 
 # old.deb, new.deb and too-old.deb differ from pushfleet.deb only in the version, and are not compressed, so they install faster.
 current_packages() {
-	built=${DEB:-$(VERSION=0.9.0 DIST=$work PROGRAMS=$out/bin scripts/release/package.sh)}
+	built=${DEB:-$(VERSION=0.10.0 DIST=$work PROGRAMS=$out/bin scripts/release/package.sh)}
 	cp "$built" "$out/pushfleet.deb"
 	dpkg-deb -R "$built" "$work/tree"
 	dpkg-deb --root-owner-group -Znone -b "$work/tree" "$out/old.deb" >/dev/null
 	sed -i 's/^Version: .*/Version: 9.9.9/' "$work/tree/DEBIAN/control"
 	dpkg-deb --root-owner-group -Znone -b "$work/tree" "$out/new.deb" >/dev/null
-	sed -i 's/^Version: .*/Version: 0.7.0/' "$work/tree/DEBIAN/control"
+	sed -i 's/^Version: .*/Version: 0.8.0/' "$work/tree/DEBIAN/control"
 	dpkg-deb --root-owner-group -Znone -b "$work/tree" "$out/too-old.deb" >/dev/null
 }
 
 # The second image is linked and packed in a different environment, and must be identical.
 current_images() {
-	built=$(VERSION=0.9.0 DIST=$work PROGRAMS=$out/bin scripts/release/image.sh)
+	built=$(VERSION=0.10.0 DIST=$work PROGRAMS=$out/bin scripts/release/image.sh)
 	mv "$built" "$out/image.tar"
-	built=$(umask 077 && TZ=Asia/Tokyo VERSION=0.9.0 DIST=$work PROGRAMS=$out/bin-again scripts/release/image.sh)
+	built=$(umask 077 && TZ=Asia/Tokyo VERSION=0.10.0 DIST=$work PROGRAMS=$out/bin-again scripts/release/image.sh)
 	mv "$built" "$out/image-again.tar"
 }
 
@@ -88,6 +88,6 @@ download=$!
 rm -f "$out"/*.deb "$out"/*.tar
 current_packages
 current_images
-released_package 5af88bda 0.8.0
+released_package 45b83531 0.9.0
 GOARCH=arm64 CGO_ENABLED=0 go list -deps ./pushd ./keeper ./pushctl >/dev/null # downloads the modules for the type check
 wait $download

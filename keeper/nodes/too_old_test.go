@@ -22,15 +22,15 @@ func TestOldNodeIsListedUntilItUpgradesOrStops(t *testing.T) {
 			}
 		}
 		for _, id := range []string{"gw-2", "gw-1"} {
-			if bye := hello(id, "0.7.0"); bye == nil || bye.Code != keeperapi.CodeVersion {
+			if bye := hello(id, "0.8.0"); bye == nil || bye.Code != keeperapi.CodeVersion {
 				t.Fatalf("%s got %+v", id, bye)
 			}
 		}
-		listed("[{gw-1 0.7.0} {gw-2 0.7.0}]")
-		if bye := hello("gw-1", "0.8.0"); bye != nil {
+		listed("[{gw-1 0.8.0} {gw-2 0.8.0}]")
+		if bye := hello("gw-1", "0.9.0"); bye != nil {
 			t.Fatalf("got %+v", bye)
 		}
-		listed("[{gw-2 0.7.0}]")
+		listed("[{gw-2 0.8.0}]")
 		<-time.After(tooOldFor + time.Second)
 		listed("[]")
 	})

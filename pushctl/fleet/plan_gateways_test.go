@@ -30,9 +30,9 @@ type scalingFleet struct {
 func (f *scalingFleet) start(name string) *pushdapi.Client {
 	server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if strings.HasSuffix(r.URL.Path, "version") {
-			version := "0.9.0"
+			version := "0.10.0"
 			if slices.Contains(f.old, name) {
-				version = "0.8.0"
+				version = "0.9.0"
 			}
 			apptest.Answer(w, pushdapi.Version{Node: name, Version: version, Replaced: new(slices.Contains(f.replaced, name))})
 			return
@@ -102,9 +102,9 @@ func TestPlanFailsWhileNodesStayOnTheOldRelease(t *testing.T) {
 	}
 	nothing := func(*scalingFleet) {}
 	check("a m1 m2", nothing, "<nil>")
-	check("m1 m2", nothing, "0.8.0 on a;")
-	check("a m1", nothing, "0.8.0 on m2;")
-	check("a m1 m2", func(f *scalingFleet) { f.start("b") }, "0.8.0 on b;")
+	check("m1 m2", nothing, "0.9.0 on a;")
+	check("a m1", nothing, "0.9.0 on m2;")
+	check("a m1 m2", func(f *scalingFleet) { f.start("b") }, "0.9.0 on b;")
 	check("m1 m2", func(f *scalingFleet) { f.stop("a") }, "<nil>")
 	check("m1 m2", func(f *scalingFleet) { f.gateways = nil }, "do not list the gateways")
 }

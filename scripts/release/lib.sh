@@ -1,10 +1,10 @@
 # Read by package.sh, image.sh and chart.sh: names a release, and builds its
-# programs. VERSION is what git describes, or 0.9.0~dev with the commit; set it
+# programs. VERSION is what git describes, or 0.10.0~dev with the commit; set it
 # to choose another.
 : "${GO:=go}"
 if [ -z "${VERSION:-}" ]; then
 	VERSION=$(git describe --tags 2>/dev/null | sed 's/^v//; s/^\([0-9.]*\)-\([a-z]\)/\1~\2/; s/-/+/; s/-/./g') || true
-	[ -n "$VERSION" ] || VERSION=0.9.0~dev+$(git rev-list --count HEAD).$(git rev-parse --short HEAD)
+	[ -n "$VERSION" ] || VERSION=0.10.0~dev+$(git rev-list --count HEAD).$(git rev-parse --short HEAD)
 fi
 TAG=$(printf %s "$VERSION" | tr -c 'A-Za-z0-9_.-' -) # of the image
 : "${ARCH:=$($GO env GOARCH)}"

@@ -1,6 +1,6 @@
 #!/bin/sh
 # Builds DIST/pushfleet_VERSION_ARCH.deb and prints its path. DIST is dist;
-# VERSION is what git describes, or 0.9.0~dev with the commit; set them to choose
+# VERSION is what git describes, or 0.10.0~dev with the commit; set them to choose
 # others. ARCH is amd64 or arm64; the default is this machine's.
 # With --all, it also builds an .rpm and a .tar.gz.
 set -eu

@@ -36,7 +36,7 @@ func TestTimerBackupRestoresAfterPurge(t *testing.T) {
 
 func TestDowngradeOnlyToAReleaseThatCanRun(t *testing.T) {
 	t.Parallel()
-	needsRelease(t, "0.8.0")
+	needsRelease(t, "0.9.0")
 	m := boot(t)
 	m.run("dpkg -i /mnt/new.deb; ip addr add 10.99.0.1/32 dev lo; pushctl init --name gw --address 10.99.0.1; pushctl invite")
 	refused := func(file, says string) {
@@ -44,9 +44,9 @@ func TestDowngradeOnlyToAReleaseThatCanRun(t *testing.T) {
 		m.says("! dpkg -i "+file+" </dev/null", says)
 		m.says("dpkg-query -W -f '${Status} ${Version}' pushfleet; systemctl is-active pushd keeper", "install ok installed 9.9.9")
 	}
-	refused("/mnt/too-old.deb", "goes back only to 0.8.0")
-	m.run("cp /var/lib/keeper/oldest-release /root; echo 0.9.0 >/var/lib/keeper/oldest-release")
-	refused("/srv/0.8.0.deb", "needs release 0.9.0 or later")
-	m.says("cp /root/oldest-release /var/lib/keeper; dpkg -i /srv/0.8.0.deb </dev/null", "upgraded without dropping connections")
+	refused("/mnt/too-old.deb", "goes back only to 0.9.0")
+	m.run("cp /var/lib/keeper/oldest-release /root; echo 0.10.0 >/var/lib/keeper/oldest-release")
+	refused("/srv/0.9.0.deb", "needs release 0.10.0 or later")
+	m.says("cp /root/oldest-release /var/lib/keeper; dpkg -i /srv/0.9.0.deb </dev/null", "upgraded without dropping connections")
 	m.works("pushctl status")
 }

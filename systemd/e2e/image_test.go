@@ -94,7 +94,7 @@ func (e *engine) serve() {
 	e.podman("run", "--detach", "--name=node", "--network=none", "--read-only", "--read-only-tmpfs=false",
 		"--cap-drop=all", "--security-opt=no-new-privileges", "--volume="+e.dir+"/secret:/secret:ro",
 		"--ulimit=nofile=4096:4096", "--ulimit=nproc=1024:1024", // podman's own are more than every root may
-		"localhost/pushfleet:0.9.0", "pushd", "--auth=jwt", "--auth-jwt-hs256-secret-file=/secret")
+		"localhost/pushfleet:0.10.0", "pushd", "--auth=jwt", "--auth-jwt-hs256-secret-file=/secret")
 	if !testwait.For(patience).Every(100 * time.Millisecond).Reached(func() bool { return e.command("exec", "node", "pushctl", "stats").Run() == nil }) {
 		e.t.Fatalf("the node never answers:\n%s", e.podman("logs", "node"))
 	}

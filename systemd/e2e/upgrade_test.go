@@ -65,7 +65,7 @@ func TestSupervisionAfterAnUpgrade(t *testing.T) {
 		})
 	}
 	f("current", "[ -e /usr/bin/pushd ] || dpkg -i /mnt/old.deb", "systemctl reload pushd")
-	f("0.8.0", "dpkg -i /srv/0.8.0.deb", "dpkg -i /mnt/new.deb")
+	f("0.9.0", "dpkg -i /srv/0.9.0.deb", "dpkg -i /mnt/new.deb")
 }
 
 func TestSupervisionWhileTheOldProcessRuns(t *testing.T) {

@@ -156,7 +156,7 @@ func TestRollbackKeepsQuietUsers(t *testing.T) {
 	f.restartKeeper()
 
 	for _, n := range f.nodes {
-		if v, _ := versionOf(n); !strings.HasPrefix(v.Version, "0.8.0") {
+		if v, _ := versionOf(n); !strings.HasPrefix(v.Version, "0.9.0") {
 			t.Fatalf("%s runs %q", v.Node, v.Version)
 		}
 	}

@@ -49,10 +49,10 @@ func TestFleetRules(t *testing.T) {
 		}
 	}
 	f("ok", "", func(*View) {})
-	f("critical node_too_old[gw-2 gw-9]", "gw-2 (0.7.0) is older than release 0.8.0: upgrade it to 0.8.0 first", func(v *View) {
+	f("critical node_too_old[gw-2 gw-9]", "gw-2 (0.8.0) is older than release 0.9.0: upgrade it to 0.9.0 first", func(v *View) {
 		v.Nodes[1] = Node{Name: "gw-2", Err: "the keepers have lost contact with the node", Dead: true}
 		v.BestKeeper().WithoutNode = []string{"gw-9"}
-		v.BestKeeper().TooOld = []keeperapi.OldNode{{ID: "gw-2", Version: "0.7.0"}, {ID: "gw-9", Version: "0.6.0"}}
+		v.BestKeeper().TooOld = []keeperapi.OldNode{{ID: "gw-2", Version: "0.8.0"}, {ID: "gw-9", Version: "0.6.0"}}
 	})
 	f("critical node_too_old[gw-2]", "upgrade it", func(v *View) { v.Nodes[1] = Node{Name: "gw-2", TooOld: build.TooOld("the node gw-2")} })
 	f("critical node_down[gw-2]", "refused", func(v *View) { v.Nodes[1] = Node{Name: "gw-2", Err: "refused"} })

@@ -4,7 +4,7 @@ package build
 import "runtime/debug"
 
 // Version is set by the linker: -X github.com/pushfleet/pushfleet/internal/system/build.Version=1.2.3.
-var Version = "0.9.0-dev"
+var Version = "0.10.0-dev"
 
 // Commit is what it was built from; "" if the builder did not write it down.
 func Commit() string {

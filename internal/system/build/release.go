@@ -8,7 +8,7 @@ import (
 
 // Oldest is the oldest release whose programs work with this one, in a fleet, in a live upgrade or through pushctl.
 // Stored data has no such limit.
-const Oldest = "0.8.0"
+const Oldest = "0.9.0"
 
 // ErrTooOld is part of every refusal of an older program.
 var ErrTooOld = errors.New("older than release " + Oldest)

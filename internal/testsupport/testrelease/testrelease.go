@@ -18,13 +18,14 @@ const (
 	V060 = "674eebc7" // release 0.6.0
 	V070 = "10fe4d2c" // release 0.7.0
 	V080 = "5af88bda" // release 0.8.0
+	V090 = "45b83531" // release 0.9.0
 )
 
 // Latest is the last release. Only tests of the long tier may run the programs of another one.
-const Latest = V080
+const Latest = V090
 
 // Older returns the releases before the last one that have a message store.
-func Older() []string { return []string{V020, V030, V040, V050, V060, V070} }
+func Older() []string { return []string{V020, V030, V040, V050, V060, V070, V080} }
 
 // Programs returns a folder with pushd, pushctl and keeper of a commit. Tests must not change the
 // folder. The test is skipped if the commit has not been built.

@@ -77,7 +77,7 @@ func TestRevocationsAndDeletionsFollowTheModel(t *testing.T) {
 		m.grant(m.users[i])
 		m.publish(f.nodes[0], m.users[i])
 	}
-	m.ban(f.nodes[0], m.users[0], true) // the last release has it only in memory
+	m.ban(f.nodes[0], m.users[0], true)
 	for _, n := range f.nodes {
 		n.install(testlan.Program("pushd"))
 		n.upgrade()

@@ -24,7 +24,7 @@ import (
 type sample struct {
 	commit, apiToken string
 	position         string    // of alice, after her second message
-	expires          time.Time // when its messages do
+	expires          time.Time // when its messages or tokens do
 }
 
 const (
@@ -54,6 +54,11 @@ func sampleOf080() sample {
 	return sample{testrelease.V080, "VJCDPVZ7DDM4PEURHMMQRBFGKI", "5ny4lp3p7qc0241p-0-1799101201013596", time.Date(2028, 1, 4, 0, 0, 0, 0, time.UTC)}
 }
 
+// This sample also has an admission, a deletion and a revocation.
+func sampleOf090() sample {
+	return sample{testrelease.V090, "W5L5MRQBRPPNQNCNE6N6ECBGT3", "ixqw56veyoc0241p-0-1799405818350758", time.Date(2027, 12, 7, 0, 0, 0, 0, time.UTC)}
+}
+
 func (s sample) file(name string) string {
 	return "../../../internal/compat/testdata/" + s.commit + "/" + name
 }
@@ -67,6 +72,8 @@ func TestHostOfRelease060Opens(t *testing.T) { openSample(t, sampleOf060()) }
 func TestHostOfRelease070Opens(t *testing.T) { openSample(t, sampleOf070()) }
 
 func TestHostOfRelease080Opens(t *testing.T) { openSample(t, sampleOf080()) }
+
+func TestHostOfRelease090Opens(t *testing.T) { openSample(t, sampleOf090()) }
 
 // The migration of this sample's store writes a stream's checksum, and then its configuration.
 func TestHostOfRelease080OpensAfterACrashInItsMigration(t *testing.T) {
@@ -102,6 +109,8 @@ func TestBackupOfRelease060Restores(t *testing.T) { restoreSample(t, sampleOf060
 func TestBackupOfRelease070Restores(t *testing.T) { restoreSample(t, sampleOf070()) }
 
 func TestBackupOfRelease080Restores(t *testing.T) { restoreSample(t, sampleOf080()) }
+
+func TestBackupOfRelease090Restores(t *testing.T) { restoreSample(t, sampleOf090()) }
 
 // unpackSample puts the sample's files where its configuration expects them.
 func unpackSample(t *testing.T, s sample) {
@@ -149,7 +158,7 @@ func (j *joined) checkSample(s sample, n *node, address, forAlice string) {
 		return string(out)
 	}
 	testlan.Eventually(j.t, "the back end's token works", func() bool {
-		return strings.Contains(curl("-H", "Authorization: Bearer "+s.apiToken, "https://"+address+":7403/v1/send", "-d", `{"user":"carol","class":"stored","data":1}`), `"seq"`)
+		return strings.Contains(curl("-H", "Authorization: Bearer "+s.apiToken, "https://"+address+":7403/v1/send", "-d", `{"user":"nobody","class":"stored","data":1}`), `"seq"`)
 	})
 	testlan.Eventually(j.t, "the node accepts clients", func() bool {
 		stats := n.stats()
@@ -159,14 +168,30 @@ func (j *joined) checkSample(s sample, n *node, address, forAlice string) {
 	if time.Now().After(s.expires) {
 		return
 	}
-	expect := func(user, query, want string) {
-		token := j.do("", "token", "--sub", user, "--key", sampleRoot+"/.config/pushctl/fleet/client-tokens.key")
+	expect := func(user, query, want string, claims ...string) {
+		token := j.do("", append([]string{"token", "--sub", user, "--key", sampleRoot + "/.config/pushctl/fleet/client-tokens.key"}, claims...)...)
 		if got := messageIDs(j.t, n.addr+"/connect?resume=1&token="+token+query, want[len(want)-2:]); got != want {
-			j.t.Errorf("%s got %q, want %q", user, got, want)
+			j.t.Errorf("%s with %q got %q, want %q", user, query, got, want)
 		}
 	}
 	expect("alice", "&last="+s.position, forAlice)
 	expect("bob", "", "n1 n2 n3")
+	if s.commit != testrelease.V090 {
+		return
+	}
+
+	// Carol was admitted after r2, and r4 was deleted. The second position is from before r1.
+	for _, stored := range []string{"1799405818350768-1799405818350768", "1799405818350758-1799405818350758"} {
+		expect("carol", "&last=02zitceji3gab9os-0-0-"+stored, "r3 r5", "--claim", `groups=["room:1"]`)
+	}
+	revoked, err := os.ReadFile(s.file("revoked.token"))
+	if err != nil {
+		j.t.Fatal(err)
+	}
+	out, _ := exec.Command("curl", "-s", "--noproxy", "*", "http://"+n.addr+"/connect?poll=1&token="+strings.TrimSpace(string(revoked))).Output()
+	if !strings.Contains(string(out), "revoked") {
+		j.t.Errorf("the revoked token got %s", out)
+	}
 }
 
 // messageIDs reads an HTTP stream up to the message last.

@@ -13,8 +13,8 @@ import (
 	"github.com/pushfleet/pushfleet/internal/testsupport/testrelease"
 )
 
-func TestRelease070IsRefusedAndHarmsNobody(t *testing.T) {
-	tooOld := filepath.Join(testrelease.Programs(t, testrelease.V070), "pushd")
+func TestRelease080IsRefusedAndHarmsNobody(t *testing.T) {
+	tooOld := filepath.Join(testrelease.Programs(t, testrelease.V080), "pushd")
 	f := startFleetOn(t, 3, func(n *node) {
 		n.program = filepath.Join(t.TempDir(), "pushd")
 		n.install(testlan.Program("pushd"))
@@ -36,7 +36,7 @@ func TestRelease070IsRefusedAndHarmsNobody(t *testing.T) {
 	testlan.Eventually(t, "the old node logs the refusal", func() bool { return strings.Contains(old.proc.Log.String(), build.ErrTooOld.Error()) })
 	testlan.Eventually(t, "the status names the old node", func() bool {
 		out, _ := f.command("status", "-o", "json").Output()
-		return strings.Contains(string(out), "node_too_old") && strings.Contains(string(out), old.id+" (0.7.0") && !strings.Contains(string(out), `"node_down"`)
+		return strings.Contains(string(out), "node_too_old") && strings.Contains(string(out), old.id+" (0.8.0") && !strings.Contains(string(out), `"node_down"`)
 	})
 	for user := range 30 {
 		client := f.nodes[0].connect(user, "")

@@ -41,7 +41,7 @@ func rollFleet(t *testing.T, release string, order []int) {
 			testlan.NewDisk(t, n.state, "512m")
 			n.program = filepath.Join(t.TempDir(), "pushd")
 			n.install(old)
-		}, slices.Concat(flags, []string{"--inbox", "3", "--knob", "groups.history=g*"})...) // the changelog's step for members who do not follow
+		}, slices.Concat(flags, []string{"--inbox", "3"})...)
 	}, func(c *crowd, check *publisher) {
 		var upgraded [3]bool
 		for _, i := range order {

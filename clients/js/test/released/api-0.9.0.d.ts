@@ -87,7 +87,7 @@ export interface Options {
      * token that was not joined or a token that could not be renewed. The default is `console.error`.
      */
     onError?(error: PushError): void;
-    /** Called at once when the state changes; not for `close()`. */
+    /** Called at once when the state changes; not for `close()`. Without it, a final refusal goes to `onError`, with the code `closed`. */
     onState?(state: State, why?: Why): void;
     /**
      * Gives each subscription, and the connection's own handlers, a queue of their own. A slow or hanging handler then
@@ -96,6 +96,11 @@ export interface Options {
     concurrent?: boolean;
     /** Where to go on: the `pos` of an earlier connection of the same user. */
     pos?: string;
+    /**
+     * An address of your application, to which the client posts a report of its failure while it has no WebSocket. Pass the
+     * body to `report` of `pushfleet/backend` there. Without it, the report goes to the gateway, which may be out of reach.
+     */
+    reportUrl?: string;
     /** Where there is no global one, as in Node 20: that of the module `ws`. Without any, requests do. */
     WebSocket?: SocketClass;
     fetch?: typeof fetch;
@@ -140,7 +145,7 @@ export interface Connection {
     /** Joins a group like `bind`, with handlers of its own. Any number of subscriptions can share a group. */
     readonly subscribe: (group: string, options: SubscriptionOptions) => Subscription;
     /**
-     * Sends something to the back end (`pushd --events-url`). Resolves when the node has it. Rejects when
+     * Sends something to the back end (`pushfleetd --events-url`). Resolves when the node has it. Rejects when
      * there is no open WebSocket, the node refuses it, or the line ends before its answer: then nobody knows.
      */
     readonly up: (data: unknown) => Promise<void>;

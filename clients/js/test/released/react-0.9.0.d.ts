@@ -1,5 +1,5 @@
-import type { Options, PushError, State, Why } from "./index-0.8.0.js";
-import { type Member, type Room, type RoomConnection, type RoomOptions } from "./rooms-0.8.0.js";
+import type { Options, PushError, State, Why } from "./index-0.9.0.js";
+import { type Member, type Room, type RoomConnection, type RoomOptions } from "./rooms-0.9.0.js";
 export interface ConnectionStatus {
     /** Undefined before the first effect, on the server, and without a URL. */
     connection?: RoomConnection;

@@ -1,5 +1,5 @@
-import { type Connection, type Message, type Options, type Subscription, type SubscriptionOptions } from "./index-0.8.0.js";
-export { streamText, type SavedText, type TextOptions, type TextStream } from "./views-0.8.0.js";
+import { type Connection, type Message, type Options, type Subscription, type SubscriptionOptions } from "./index-0.9.0.js";
+export { streamText, type SavedText, type TextOptions, type TextStream } from "./views-0.9.0.js";
 /** A user in a presence group. `info` is the `member_info` claim of their token. */
 export interface Member {
     user: string;

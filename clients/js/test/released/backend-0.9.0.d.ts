@@ -1,4 +1,4 @@
-import type { Message, Options, Result } from "./publish-0.8.0.js";
+import type { Message, Options, Result } from "./publish-0.9.0.js";
 export interface Claims {
     user: string;
     /** Seconds until the token expires. */
@@ -46,6 +46,8 @@ export interface WebhookEvent {
     order?: number;
     /** The `seq` of a message that was not acknowledged in time. `id`, `event` and `data` are the message's. */
     unacked?: number;
+    /** Retention has deleted the unacknowledged message, so `data` is null. */
+    deleted?: boolean;
     id?: string;
     event?: string;
 }
@@ -85,6 +87,39 @@ export interface User extends Coverage {
     }[];
     barred_seconds?: number;
     elsewhere?: User[];
+    /** The latest first. */
+    revocations?: Revocation[];
+}
+/** Something that a back end has taken from a user. It applies to the tokens that were issued before `at`, and until `until` also to later ones. */
+export interface Revocation {
+    kind: "ban" | "login" | "tokens" | "group" | "erasure";
+    group?: string;
+    at: string;
+    until?: string;
+}
+/** One message of a user or group, or all messages of a user, a group or the names with a prefix. */
+export type Deletion = ({
+    user: string;
+} | {
+    group: string;
+}) & ({
+    id: string;
+} | {
+    seq: number;
+} | {
+    all: true;
+}) | {
+    prefix: string;
+    all: true;
+};
+export interface Erased extends Coverage {
+    messages: number;
+    follows: number;
+}
+/** The disks are wiped for the deletions up to the time `upto`, or for all so far if it is `complete`. */
+export interface Wiped {
+    complete: boolean;
+    upto?: string;
 }
 export interface Members extends Coverage {
     count: number;
@@ -167,7 +202,7 @@ export interface Job {
     created: string;
     error?: string;
 }
-/** Each call is one request, without retries. A refusal rejects with the node's `code`. */
+/** Each call is at most one request to each address. A refusal rejects with the node's `code`. */
 export interface ServerApi {
     /** Sends a message to everybody, or to its `group`. */
     readonly broadcast: (message: Omit<Message, "user" | "users">) => Promise<Result>;
@@ -196,7 +231,7 @@ export interface ServerApi {
     /** Returns what happened to a user's messages and connections. */
     readonly userHistory: (user: string) => Promise<History>;
     /** Sends a message to `rate` users a second: to `users`, `group` or `app`, or else to everybody who is connected. */
-    readonly startJob: (job: Omit<Message, "user" | "groups" | "retain"> & {
+    readonly startJob: (job: Omit<Message, "user" | "groups" | "retain" | "event_time"> & {
         app?: string;
         rate: number;
     }) => Promise<Job>;
@@ -209,10 +244,39 @@ export interface ServerApi {
     /** Returns the addresses to which a user should connect, in the order in which to try them. */
     readonly dispatch: (user: string) => Promise<string[]>;
 }
-/** What `serverApi` returns. It is a type of its own, so that existing implementations of `ServerApi` stay complete. */
+/** Further calls. It is a type of its own, so that existing implementations of `ServerApi` stay complete. */
 export interface FullServerApi extends ServerApi {
     /** `follow` or `unfollow` with the whole response, which names the nodes that may not have applied the change. */
     readonly setFollow: (user: string, group: string, follow: boolean) => Promise<Followed>;
 }
-/** Returns the server API at an address such as `http://127.0.0.1:7401`. */
-export declare function serverApi(node: string, options?: Options): FullServerApi;
+/** The calls that take something back, and `followAll`. They are a type of their own for the same reason. */
+export interface RevokingServerApi extends FullServerApi {
+    /** Says that a user's rights have changed. The nodes refuse the user's earlier tokens, and the user's clients reconnect with new ones. */
+    readonly revokeTokens: (user: string) => Promise<Kicked>;
+    /** Undoes `revokeTokens`. */
+    readonly restoreTokens: (user: string) => Promise<Kicked>;
+    /** Undoes `removeMember` for the user's earlier tokens. Unlike `addMember`, it adds no connection to the group. */
+    readonly liftRemoval: (group: string, user: string) => Promise<Moved>;
+    /** Makes messages unreadable on all nodes, without a gap for clients. */
+    readonly delete: (messages: Deletion) => Promise<Coverage>;
+    /** Makes all data of up to 1,000 users unreadable, including the group messages whose `from` is one of them, and refuses their earlier tokens. */
+    readonly erase: (...users: string[]) => Promise<Erased>;
+    /** Reports how far deleted data is gone from the disks. */
+    readonly wiped: () => Promise<Wiped>;
+    /** Makes a user follow up to 256 further groups in one write. It adds all of them, or none. */
+    readonly followAll: (user: string, groups: string[]) => Promise<Followed>;
+}
+/** The call for clients with a `reportUrl`. It is a type of its own for the same reason. */
+export interface ReportingServerApi extends RevokingServerApi {
+    /**
+     * Forwards the body of a request to `reportUrl`. `user` is whom your own session names; a report without a user can
+     * raise only a notice. It never rejects, and resolves to whether a node has counted the report. While 16 calls are
+     * running, further reports are dropped.
+     */
+    readonly report: (user: string | undefined, body: string) => Promise<boolean>;
+}
+/**
+ * @param nodes addresses of the server API, such as `http://127.0.0.1:7401`. After a failure, the next address is used.
+ * The failed call is repeated there if it only reads, or if it has not reached a node.
+ */
+export declare function serverApi(nodes: string | string[], options?: Options): ReportingServerApi;

@@ -14,6 +14,8 @@ export interface Message {
     ttl?: string | number;
     /** For a stored message to users: the back end gets the event `unacked` after this time, as `"30s"` or seconds. */
     ack_timeout?: string | number;
+    /** When the event happened, as a date or in milliseconds since 1970. The delay then counts from there, so that a late back end shows. */
+    event_time?: Date | string | number;
     /** Replaces a waiting message of the same key, with policy `coalesce`. */
     key?: string;
     /** An event name and an author, passed on to clients. */
@@ -37,11 +39,11 @@ export interface Result {
     dropped?: Record<string, number>;
     /** Not known in time. A stored message is sent again instead. */
     pending?: number;
-    /** Set by `send` if a message of the class `stored` was not written to disk, usually because the fleet has no store. */
+    /** Set in the `result` of an error: a message of the class `stored` is not known to be on disk for all its recipients. */
     notStored?: boolean;
 }
 export interface Options {
-    /** For the address of `pushd --api`; the private listener needs none. */
+    /** For the address of `pushfleetd --api`; the private listener needs none. */
     token?: string | (() => string | Promise<string>);
     fetch?: typeof fetch;
 }
@@ -49,7 +51,8 @@ export interface Publisher {
     /**
      * Sends a message after all earlier ones. Rejects with the node's `code` if the node refuses the message,
      * `unreachable` if no node accepted the message within 45 s, `busy` if 10,000 are unanswered, `bad_json` if it is not JSON,
-     * and `mismatch` if a proxy has changed the request.
+     * and `mismatch` if a proxy has changed the request. A message of the class `stored` resolves only if it is stored for all
+     * its recipients. Otherwise the error's `result` has the counts so far, and sending it again with the same `id` completes it.
      */
     readonly send: (message: Message) => Promise<Result>;
     /** Resolves when at most so many messages are unanswered: before the end, or before the next of very many. */

@@ -1,5 +1,5 @@
-import type { Connection, Options } from "./api-0.8.0.js";
-export type { Connection, Gap, Message, Options, Presence, PushError, SocketClass, State, Subscription, SubscriptionOptions, Why } from "./api-0.8.0.js";
+import type { Connection, Options } from "./api-0.9.0.js";
+export type { Connection, Gap, Message, Options, Presence, PushError, SocketClass, State, Subscription, SubscriptionOptions, Why } from "./api-0.9.0.js";
 /**
  * Connects to a node and stays connected.
  *

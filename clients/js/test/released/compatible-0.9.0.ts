@@ -1,14 +1,14 @@
-// The type checker fails here if a program written against release 0.8.0 would no longer compile.
+// The type checker fails here if a program written against release 0.9.0 would no longer compile.
 import * as index from "../../src/index.js";
-import type * as oldIndex from "./index-0.8.0.js";
+import type * as oldIndex from "./index-0.9.0.js";
 import * as publish from "../../src/publish.js";
-import type * as oldPublish from "./publish-0.8.0.js";
+import type * as oldPublish from "./publish-0.9.0.js";
 import * as rooms from "../../src/rooms.js";
-import type * as oldRooms from "./rooms-0.8.0.js";
+import type * as oldRooms from "./rooms-0.9.0.js";
 import * as react from "../../src/react.js";
-import type * as oldReact from "./react-0.8.0.js";
+import type * as oldReact from "./react-0.9.0.js";
 import * as backend from "../../src/backend.js";
-import type * as oldBackend from "./backend-0.8.0.js";
+import type * as oldBackend from "./backend-0.9.0.js";
 
 /** New has every field of Old, optional ones too. */
 type Keeps<Old, New extends Record<keyof Old, unknown>> = [Old, New];
@@ -59,5 +59,11 @@ export type Names = [
   Keeps<oldBackend.ServerApi, Required<backend.ServerApi>>,
   Keeps<oldBackend.Followed, Required<backend.Followed>>,
   Keeps<oldBackend.FullServerApi, Required<backend.FullServerApi>>,
+  Keeps<oldBackend.Revocation, Required<backend.Revocation>>,
+  Keeps<oldBackend.Erased, Required<backend.Erased>>,
+  Keeps<oldBackend.Wiped, Required<backend.Wiped>>,
+  Keeps<oldBackend.RevokingServerApi, Required<backend.RevokingServerApi>>,
+  Keeps<oldBackend.ReportingServerApi, Required<backend.ReportingServerApi>>,
+  backend.Deletion,
   backend.WebhookHeaders,
 ];

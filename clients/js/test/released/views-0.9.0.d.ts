@@ -1,4 +1,4 @@
-import type { Message, Subscription, SubscriptionOptions } from "./api-0.8.0.js";
+import type { Message, Subscription, SubscriptionOptions } from "./api-0.9.0.js";
 type Stored = Message & {
     seq: number;
 };
