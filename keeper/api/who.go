@@ -1,12 +1,12 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
 	"net"
 	"net/http"
-	"os"
 	"os/user"
 	"strconv"
 	"strings"
@@ -82,8 +82,8 @@ const identityHeader = "X-Keeper-Identity"
 
 // identify says who asks. The socket's own user and root may do everything,
 // others that its mode lets open it may operate. By TCP a token decides; on
-// loopback, root and the keeper's user may do everything as long as no token exists, but not a web
-// page that has pointed its own name here. Other local users get only the metrics.
+// loopback, root and the keeper's user may do everything as long as no token exists, but not a proxy
+// or a web page that has pointed its own name here. Other local users get only the metrics.
 func (s *Server) identify(r *http.Request, need keeperapi.Role) (identity, error) {
 	e, _ := r.Context().Value(entryKey{}).(entry)
 	claimed := clip(r.Header.Get("X-Who"), 60)
@@ -110,7 +110,7 @@ func (s *Server) identify(r *http.Request, need keeperapi.Role) (identity, error
 		who.hash = keeperapi.HashToken(t.secret)
 	}
 	if err == nil && e.via == ViaLoopback && t.secret == "" && r.URL.Path != "/metrics" {
-		if err := localuser.CheckPrivileged(e.conn); err != nil {
+		if err := cmp.Or(localuser.CheckDirect(r.Header), localuser.CheckPrivileged(e.conn)); err != nil {
 			return identity{}, refuse(keeperapi.CodeToken, "%s: use the keeper's socket, as pushctl does without --keeper, or pass a token", err)
 		}
 	}
@@ -119,7 +119,7 @@ func (s *Server) identify(r *http.Request, need keeperapi.Role) (identity, error
 
 func fromSocket(uid int, claimed string) identity {
 	who := identity{Who: userName(uid), From: "socket", Role: keeperapi.RoleOperate}
-	if uid == 0 || uid == os.Geteuid() {
+	if localuser.IsPrivileged(uid) {
 		who.Role = keeperapi.RoleAdmin
 		if name, _, _ := strings.Cut(claimed, "@"); name != "" && name != who.Who { // sudo: who stands behind it
 			who.Who = claimed + " as " + who.Who

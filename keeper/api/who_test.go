@@ -26,12 +26,16 @@ func TestKeeperChecksTheLocalUser(t *testing.T) {
 	}
 	defer server.Close()
 	m, s := newSolo(t, func() keeperapi.Time { return 1000 })
+	var via string
 	f := func(caller, token string, role keeperapi.Role) {
 		t.Helper()
 		for _, route := range s.routes() {
 			route.serve = func(http.ResponseWriter, *http.Request, identity) error { return nil }
 			r := httptest.NewRequestWithContext(ConnContext(ViaLoopback)(t.Context(), server), route.method, "http://127.0.0.1"+route.path, nil)
 			r.Header.Set("Authorization", "Bearer "+token)
+			if via != "" {
+				r.Header.Set("Via", via)
+			}
 			w, want := httptest.NewRecorder(), http.StatusUnauthorized
 			if route.role == "" || route.path == "/metrics" || role.Allows(route.role) {
 				want = http.StatusOK
@@ -43,9 +47,14 @@ func TestKeeperChecksTheLocalUser(t *testing.T) {
 		}
 	}
 	f("the keeper's user", "", keeperapi.RoleAdmin)
+	via = "1.1 proxy"
+	f("a proxy of the keeper's user", "", "")
+	via = ""
 	client.Close()
 	server.Read(make([]byte, 1)) // until the close has arrived
 	f("an unknown user", "", "")
 	m.setToken(t, keeperapi.TokenSet{Name: "admin", Role: "admin"})
 	f("an unknown user with a token", "admin", keeperapi.RoleAdmin)
+	via = "1.1 proxy"
+	f("a proxy with a token", "admin", keeperapi.RoleAdmin)
 }

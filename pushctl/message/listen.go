@@ -62,6 +62,7 @@ func Listen(e *app.Env) *cli.Command {
 			}
 			if l.base == "" {
 				l.base = app.GateDefault
+				hideClientToken(o)
 				if nodes, err := o.Clients(c.Context); err == nil { // a machine with clients only has none
 					if l.base, l.secure, err = app.GateOf(c.Context, nodes[0], false); err != nil {
 						return err
@@ -71,6 +72,17 @@ func Listen(e *app.Env) *cli.Command {
 			return cmp.Or(l.run(c.Context), l.unfinished(c.Context))
 		},
 	})
+}
+
+// hideClientToken keeps a JWT in PUSHCTL_TOKEN from being sent to the node's API, which would refuse it.
+func hideClientToken(o *app.Options) {
+	getenv := o.Getenv
+	o.Getenv = func(name string) string {
+		if name == "PUSHCTL_TOKEN" && strings.Count(getenv(name), ".") == 2 {
+			return ""
+		}
+		return getenv(name)
+	}
 }
 
 // frameColumns returns the CSV columns for the frames that follow hello.

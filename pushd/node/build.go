@@ -62,11 +62,9 @@ func newNode(cfg config.Config, log *slog.Logger, h *upgrade.Predecessor) (*Node
 	}
 	size.Knobs, size.Log = n.knobs.reactor, log
 	n.loops = &loops.Pool{Config: size}
-	if cfg.TakesTokens() {
-		n.bearers = access.NewBook(cfg.TokensPath(), log)
-		if !cfg.TokensFromFile() {
-			n.bearers.AwaitKeepers()
-		}
+	n.bearers = access.NewBook(cfg.TokensPath(), log)
+	if !cfg.TokensFromFile() {
+		n.bearers.AwaitKeepers()
 	}
 	n.tlsFiles, err = credentials.OpenTLSFiles(&n.cfg, log)
 	if err != nil {

@@ -107,9 +107,7 @@ func (n *Node) buildKeepers() (err error) {
 			}
 			return nil
 		},
-	}
-	if n.bearers != nil { // a nil pointer would not be a nil interface
-		f.Tokens = n.bearers
+		Tokens: n.bearers,
 	}
 	n.keepers, err = keepers.New(keepers.Config{Node: &n.cfg, Follow: f, OpenEmbedded: func() (follow.Member, error) { return openKeeper(&n.cfg, n.log) }})
 	if err != nil {

@@ -62,10 +62,8 @@ func (n *Node) buildStore() {
 	n.preflight.Store = n.inbox
 	placement.Placer{Member: n.member, Region: n.cfg.Keeper.LabelMap()["region"], Store: n.inbox, Fleet: n.fleet, Follower: n.keepers.Follower,
 		Relayout: func() { n.loops.Each((*session.Table).RelayoutMail) }}.Follow()
-	n.api.Jobs = jobs.New(jobs.Config{Node: n.cfg.NodeName, Store: n.inbox.Main(), Knobs: n.knobs.jobs, Send: n.api.Send, SliceMax: n.knobs.publish.UsersMax.Get})
-	if n.bearers != nil {
-		n.api.Jobs.TokenValid = n.bearers.Valid
-	}
+	n.api.Jobs = jobs.New(jobs.Config{Node: n.cfg.NodeName, Store: n.inbox.Main(), Knobs: n.knobs.jobs, Send: n.api.Send, SliceMax: n.knobs.publish.UsersMax.Get,
+		TokenValid: n.bearers.Valid})
 }
 
 // startsAsSpare reports whether a joined host with --inbox is a gateway until it gets a replica. A host with a keeper is

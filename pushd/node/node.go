@@ -101,7 +101,7 @@ type Node struct {
 	admin    *admin.API // nil before startPorts
 	ports    ports.Ports
 	public   *public.Server // nil without --api-on-client-port
-	bearers  *access.Book   // nil without an API for tokens
+	bearers  *access.Book
 	events   *events.Feeds
 	webhooks *webhooks.Targets
 

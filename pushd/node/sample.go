@@ -102,11 +102,9 @@ func healthInput(shared *conn.Shared, bearers *access.Book, now time.Time) pushd
 	}
 	in.APIRefusals = shared.Meters.Traffic.Refusals()
 	in.BroadcastRate = shared.Knobs.BroadcastRate.Get()
-	if bearers != nil {
-		in.ExpiringTokens = bearers.Expiring(now)
-		if len(in.APIRefusals) > 0 && shared.Apps.Any() {
-			in.TokenApps = bearers.Apps()
-		}
+	in.ExpiringTokens = bearers.Expiring(now)
+	if len(in.APIRefusals) > 0 && shared.Apps.Any() {
+		in.TokenApps = bearers.Apps()
 	}
 	for _, a := range shared.Apps.All() {
 		in.AppDrops[a.Name] = a.DroppedBy()

@@ -40,7 +40,7 @@ func (n *Node) Start(ctx context.Context) error {
 	if n.tokens != nil {
 		n.runBackground(n.tokens.Watch)
 	}
-	if n.bearers != nil && n.cfg.TokensFromFile() && n.cfg.TokensPath() != "" {
+	if n.cfg.TokensFromFile() && n.cfg.TokensPath() != "" {
 		n.runBackground(n.bearers.Follow)
 	}
 	if n.heir != nil {

@@ -7,24 +7,59 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 	"net/netip"
 	"os"
+	"strconv"
+	"strings"
 	"syscall"
 	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// CheckPrivileged returns an error unless the other end belongs to root or to the user of this process.
+// ProxyHeaders returns the names of the headers that proxies add.
+func ProxyHeaders() []string {
+	return []string{"Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP"}
+}
+
+// CheckDirect returns an error for a request that a proxy has forwarded. The user at the other end of its connection
+// is the proxy's, and says nothing about the sender.
+func CheckDirect(h http.Header) error {
+	for _, name := range ProxyHeaders() {
+		if len(h.Values(name)) > 0 {
+			return fmt.Errorf("a request that a proxy has forwarded (header %s) needs a token", name)
+		}
+	}
+	return nil
+}
+
+// CheckPrivileged returns an error unless the other end belongs to a user for which IsPrivileged is true.
 func CheckPrivileged(c net.Conn) error {
 	uid, err := UID(c)
 	switch {
 	case err != nil:
 		return fmt.Errorf("cannot identify the local user of this connection (%w)", err)
-	case uid != 0 && uid != os.Geteuid():
-		return errors.New("without a token, this request is allowed only for root and the user that runs this server")
+	case IsPrivileged(uid):
+		return nil
+	case uid == os.Geteuid():
+		return fmt.Errorf("the user ID %d stands for every user from outside a user namespace, so it has no rights without a token", uid)
 	}
-	return nil
+	return errors.New("without a token, this request is allowed only for root and the user that runs this server")
+}
+
+// IsPrivileged reports whether a peer's user ID is root's or that of this process. The overflow ID never is, because
+// the kernel reports it for every user that has no ID in this user namespace.
+func IsPrivileged(uid int) bool { return (uid == 0 || uid == os.Geteuid()) && uid != overflowUID() }
+
+func overflowUID() int {
+	const kernelDefault = 65534
+	text, _ := os.ReadFile("/proc/sys/kernel/overflowuid") // a sandbox may hide the file
+	uid, err := strconv.Atoi(strings.TrimSpace(string(text)))
+	if err != nil {
+		return kernelDefault
+	}
+	return uid
 }
 
 // The kernel's form of questions about one socket, sock_diag(7).

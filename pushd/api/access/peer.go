@@ -12,7 +12,7 @@ import (
 )
 
 // Loopback is the ConnContext of a TCP listener that every local user can reach. Only root and the node's own user
-// may change the node. Other users may publish and read, unless the handler is Book.LocalUsers.
+// may change the node. The handler must be Book.LocalUsers, which decides about other users.
 func Loopback(ctx context.Context, c net.Conn) context.Context {
 	p := &peer{conn: c}
 	return context.WithValue(ctx, grantKey{}, &Grant{holds: context.Background(), peer: p})
@@ -34,20 +34,26 @@ func (p *peer) need(role keeperapi.Role) error {
 	return nil
 }
 
-// LocalUsers serves root and the node's own user on a Loopback listener, and requires a token of all other users.
-func (b *Book) LocalUsers(next http.Handler) http.Handler {
+// LocalUsers guards a Loopback listener. A token decides whenever there is one, and a forwarded request needs one.
+// Without a token, it serves root and the node's own user. If open is set, other users may also publish and read.
+func (b *Book) LocalUsers(next http.Handler, open bool) http.Handler {
 	bearers := b.Bearers(next)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		switch err := From(r.Context()).peer.admit(); {
-		case err == nil:
-			next.ServeHTTP(w, r)
-		case keeperapi.BearerOf(r.Header) != "":
+		if keeperapi.BearerOf(r.Header) != "" {
 			bearers.ServeHTTP(w, r)
-		default:
+			return
+		}
+		err := localuser.CheckDirect(r.Header)
+		if err == nil && !open {
+			err = From(r.Context()).peer.admit()
+		}
+		if err != nil {
 			err = refuse(CodeToken, "%s: send \"Authorization: Bearer SECRET\" with a token from pushctl keeper tokens add", err)
 			Refuse(w, err)
 			traffic.From(r.Context()).Refused(traffic.NoToken, CodeToken, err.Error())
+			return
 		}
+		next.ServeHTTP(w, r)
 	})
 }
 

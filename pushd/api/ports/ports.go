@@ -25,8 +25,8 @@ type Handlers struct {
 	All    http.Handler // the server API, the admin API and the metrics
 	Health http.Handler
 	Signed func(http.Handler) http.Handler // adds the routes whose requests carry their own signature
-	Tokens *access.Book                    // nil unless Config.TakesTokens
-	TLS    *tls.Config                     // for --api, or nil
+	Tokens *access.Book
+	TLS    *tls.Config // for --api, or nil
 }
 
 // Listen opens the listeners of cfg.
@@ -53,13 +53,10 @@ func (p *Ports) Listen(cfg *config.Config, h Handlers) (err error) {
 	return p.ListenUnix(cfg.AdminSocket, &http.Server{Handler: refuseBrowsers(h.All, browser.Any), ConnContext: access.Socket})
 }
 
-// private returns the handler of --private. Without authentication of clients, a local user could connect as any user
-// anyway.
+// private returns the handler of --private. Without authentication of clients, it is open to all local users, who
+// could connect as any user anyway.
 func (h Handlers) private(cfg *config.Config) http.Handler {
-	if cfg.Auth == config.AuthNone {
-		return h.All
-	}
-	guarded := h.Tokens.LocalUsers(h.All)
+	guarded := h.Tokens.LocalUsers(h.All, cfg.Auth == config.AuthNone)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if admin.IsHealthPath(r.URL.Path) {
 			h.All.ServeHTTP(w, r)

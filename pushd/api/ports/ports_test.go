@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/security/localuser"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 )
@@ -17,7 +18,7 @@ type stranger struct{ net.Conn }
 
 func (stranger) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: 1} }
 
-func TestPrivatePortNeedsACredentialOnceClientsAuthenticate(t *testing.T) {
+func TestAccessToThePrivatePort(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
@@ -42,19 +43,32 @@ func TestPrivatePortNeedsACredentialOnceClientsAuthenticate(t *testing.T) {
 		{Name: "backend", Role: keeperapi.RolePublish, Hash: keeperapi.HashToken("backend")},
 		{Name: "reader", Role: keeperapi.RoleRead, Hash: keeperapi.HashToken("reader")},
 	})
-	f := func(auth string, c net.Conn, path, token string, want int) {
+	f := func(auth string, c net.Conn, path, token string, want int, headers ...string) {
 		t.Helper()
 		r, w := httptest.NewRequestWithContext(access.Loopback(t.Context(), c), "GET", path, nil), httptest.NewRecorder()
 		if token != "" {
 			r.Header.Set("Authorization", "Bearer "+token)
 		}
+		for _, name := range headers {
+			r.Header.Set(name, "192.0.2.1")
+		}
 		h.private(&config.Config{Auth: auth}).ServeHTTP(w, r)
 		if w.Code != want {
-			t.Errorf("auth %s, %T, %s, token %q: %d %s, want %d", auth, c, path, token, w.Code, w.Body, want)
+			t.Errorf("auth %s, %T, %s, token %q, headers %q: %d %s, want %d", auth, c, path, token, headers, w.Code, w.Body, want)
 		}
 	}
 	other := stranger{own}
 	f(config.AuthNone, other, "/v1/inbox", "", http.StatusOK)
+	for _, auth := range []string{config.AuthNone, config.AuthJWT} {
+		f(auth, own, "/v1/inbox", "guessed", http.StatusUnauthorized)
+		f(auth, own, "/v1/inbox", "reader", http.StatusForbidden)
+		for _, header := range localuser.ProxyHeaders() {
+			f(auth, own, "/v1/inbox", "", http.StatusUnauthorized, header)
+			f(auth, own, "/v1/inbox", "reader", http.StatusForbidden, header)
+			f(auth, own, "/v1/inbox", "backend", http.StatusOK, header)
+			f(auth, own, "/readyz", "", http.StatusOK, header)
+		}
+	}
 	for _, auth := range []string{config.AuthJWT, config.AuthCert, config.AuthPusher} {
 		f(auth, own, "/v1/inbox", "", http.StatusOK)
 		f(auth, other, "/v1/inbox", "", http.StatusUnauthorized)

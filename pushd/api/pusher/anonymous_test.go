@@ -11,8 +11,8 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/security/localuser"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
-	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
 // native connects a client of the native protocol.
@@ -112,7 +112,7 @@ func TestProxyWithoutAuthenticationIsRefused(t *testing.T) {
 	if warns(r.Stats()) {
 		t.Error("a direct client causes the warning")
 	}
-	for _, header := range wire.ProxyHeaders() {
+	for _, header := range localuser.ProxyHeaders() {
 		dialHTTP(t, r.Client(), 0).exchange("GET /connect?user=eve&poll=1 HTTP/1.1\r\nHost: a\r\n"+strings.ToLower(header)+": 203.0.113.9\r\n\r\n", `403 {"code":"proxied"*`)
 	}
 	r.Eventually("the node warns", warns)

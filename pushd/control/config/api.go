@@ -42,9 +42,6 @@ func (a *API) URL() string {
 	return "http://" + addr
 }
 
-// TakesTokens reports whether a listener accepts API tokens.
-func (c *Config) TakesTokens() bool { return c.API.On() || c.API.OnClientPort || c.Auth != AuthNone }
-
 // TokensPath is the file of the tokens that open the API: what the keepers said
 // last, or what people write.
 func (c *Config) TokensPath() string {
@@ -84,10 +81,10 @@ func (c *Config) checkAPI(add settings.Adder, ports *settings.Ports, readFile fu
 	}
 	a := &c.API
 	if !a.On() {
-		if c.TakesTokens() && a.TokensFile != "" { // Pusher's signatures and privileged local users need no file
+		if a.TokensFile != "" { // Pusher's signatures and privileged local users need no file
 			c.checkTokens(add, readFile)
 		}
-		if a.Advertise+a.Cert+a.Key != "" || a.TokensFile != "" && !c.TakesTokens() {
+		if a.Advertise+a.Cert+a.Key != "" {
 			add("api.listen", "the other API settings have no effect without an address: add --api IP:PORT")
 		}
 		return

@@ -113,7 +113,7 @@ func (s *Session) prepareShadow(c Config) (err error) {
 		Dir: identity.Dir(c.Node.Keeper.IdentityDir), Part: keeperapi.PartNode, Log: s.log,
 		Announced: func() uint64 { return 0 },
 		Tokens: func(tokens []keeperapi.Token) {
-			if book != nil && book.Hash() != keeperapi.TokensHash(tokens) {
+			if book.Hash() != keeperapi.TokensHash(tokens) {
 				book.Take(tokens)
 			}
 		},

@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"net/netip"
 	"strings"
+
+	"github.com/pushfleet/pushfleet/internal/security/localuser"
 )
 
 // forwardedMax is how many hops of a chain of proxies are read.
@@ -73,16 +75,11 @@ func parseHop(text string) (netip.Addr, bool) {
 	return a.Unmap().WithZone(""), err == nil
 }
 
-// ProxyHeaders returns the names of the headers that proxies add.
-func ProxyHeaders() []string {
-	return []string{"Forwarded", "Via", "X-Forwarded-For", "X-Forwarded-Host", "X-Forwarded-Proto", "X-Real-IP"}
-}
-
 // Proxied reports whether a request head has a header that proxies add.
 func Proxied(head []byte) bool {
 	for line := range bytes.Lines(head) {
 		key, _, _ := bytes.Cut(line, []byte(":"))
-		for _, name := range ProxyHeaders() {
+		for _, name := range localuser.ProxyHeaders() {
 			if len(key) == len(name) && bytes.EqualFold(key, []byte(name)) {
 				return true
 			}
