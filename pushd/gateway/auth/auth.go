@@ -253,6 +253,7 @@ func (v *JWT) identity(m map[string]any, key KeyID) (Identity, error) {
 	if c.err != nil {
 		return Identity{}, c.err
 	}
+	v.withoutIAT.note(id.Issued, v.Now())
 	return id, nil
 }
 

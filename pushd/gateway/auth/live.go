@@ -64,6 +64,7 @@ type JWT struct {
 
 	signatures signatures
 	usage      usage
+	withoutIAT withoutIAT
 	specimens  sync.Map // *specimen by kind of key
 
 	mu          sync.Mutex // never held while the URL is asked

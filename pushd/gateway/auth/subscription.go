@@ -50,6 +50,7 @@ func (v *JWT) VerifySubscription(token string, waited time.Duration) (Subscripti
 	if c.err != nil {
 		return Subscription{}, c.err
 	}
+	v.withoutIAT.note(s.Issued, v.Now())
 	return s, nil
 }
 
