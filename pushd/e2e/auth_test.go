@@ -62,7 +62,7 @@ func makeKeys(t *testing.T) *keys {
 // sign makes a token of user u that lives for a time.
 func sign(t *testing.T, m jwt.SigningMethod, key any, user string, life time.Duration) string {
 	t.Helper()
-	claims := jwt.MapClaims{"sub": user, "exp": time.Now().Add(life).Unix()}
+	claims := jwt.MapClaims{"sub": user, "iat": time.Now().Unix(), "exp": time.Now().Add(life).Unix()}
 	if user == "" {
 		delete(claims, "sub")
 	}

@@ -132,7 +132,7 @@ func (f *balancedFleet) enroll(r *recipient) string {
 		_, err := f.nodes[0].API.Follow(f.t.Context(), r.user, followedGroup)
 		return err == nil
 	})
-	claims := jwt.MapClaims{"sub": r.user, "exp": time.Now().Add(time.Hour).Unix(), "groups": []string{tokenGroup}, "binds": []string{subscribedGroup}}
+	claims := jwt.MapClaims{"sub": r.user, "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix(), "groups": []string{tokenGroup}, "binds": []string{subscribedGroup}}
 	token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString([]byte(balancedSecret))
 	if err != nil {
 		f.t.Fatal(err)

@@ -60,7 +60,7 @@ func (i *issuer) rotate() {
 
 func (i *issuer) token(conn int) string {
 	by := i.newest.Load()
-	t := jwt.NewWithClaims(jwt.SigningMethodES256, jwt.MapClaims{"sub": "u-" + itoa(conn), "exp": time.Now().Add(time.Hour).Unix()})
+	t := jwt.NewWithClaims(jwt.SigningMethodES256, jwt.MapClaims{"sub": "u-" + itoa(conn), "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix()})
 	t.Header["kid"] = by.kid
 	s, err := t.SignedString(by.key)
 	if err != nil {

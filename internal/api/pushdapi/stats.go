@@ -287,6 +287,8 @@ type Auth struct {
 	Failing    []string `json:"failing,omitempty"`     // files and URLs of keys that could not be read last, and why; their old keys stay in force
 	// ProxiedSeconds is the time since the mode none last refused a client that came through a proxy; 0 for never.
 	ProxiedSeconds float64 `json:"proxied_seconds,omitempty"`
+	// WithoutIAT counts the accepted client tokens that lacked the claim iat. It returns to 0 once the issuers add it.
+	WithoutIAT uint64 `json:"without_iat,omitempty"`
 }
 
 // TLS tells of handshakes with clients.

@@ -205,6 +205,11 @@ func proxiedWithoutAuth(s, _ *pushdapi.Stats) string {
 	return when(age > 0 && age < proxiedFor.Seconds(), "clients that come through a proxy are refused, because the node runs with --auth none; set --auth jwt")
 }
 
+func tokensWithoutIAT(s, _ *pushdapi.Stats) string {
+	return when(s.Auth.WithoutIAT > 0, "accepted %s without the claim iat, so a revocation would also refuse a user's new tokens; add iat where you sign tokens",
+		units.Plural(s.Auth.WithoutIAT, "client token"))
+}
+
 // clientCertificate names the certificate of the client listener, also if it is a configuration item.
 const clientCertificate = "--tls-cert"
 

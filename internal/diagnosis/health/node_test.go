@@ -141,6 +141,7 @@ func TestNodeRules(t *testing.T) {
 	f("certificate_expired", "--api-tls-cert expired", func(s *stats) { s.Certificates[0].Expires = noon() })
 	f("certificate_refused", "no key", func(s *stats) { s.Certificates[0].Failing = "no key" })
 	f("token_keys_failing", "404", func(s *stats) { s.Auth.Failing = []string{"jwks: 404"} })
+	f("tokens_without_iat", "1 client token without the claim iat", func(s *stats) { s.Auth.WithoutIAT = 1 })
 	f("proxied_without_auth", "--auth jwt", func(s *stats) { s.Auth.ProxiedSeconds = 5 })
 	f("keeper_lost", "arrive: a token is needed", func(s *stats) {
 		s.Follow.Connected, s.Follow.Since, s.Follow.Error = false, 11, "a token is needed"

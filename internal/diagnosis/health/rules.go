@@ -177,6 +177,7 @@ func Rules() []Rule {
 		rule("keeper_version", Config, warning, "keeper on another version", "pushctl keeper status", "").onFleet(keeperVersion),
 		rule("knob_drift", Config, warning, "knobs differ", "pushctl knob drift", "KnobDrift").onNode(long, knobDrift),
 		rule("proxied_without_auth", Config, warning, "no authentication", "", "NodeWarning").onNode(0, proxiedWithoutAuth),
+		rule("tokens_without_iat", Config, warning, "tokens lack iat", "", "NodeWarning").onNode(0, tokensWithoutIAT),
 		rule(pushdapi.ProblemBudgetTooHigh, Config, warning, "memory budget too high", "pushctl knob list", "NodeWarning"),
 		rule(pushdapi.ProblemFileRefused, Config, warning, "file refused", "", "NodeWarning"),
 		rule(pushdapi.ProblemWeakSecret, Config, warning, "weak secret", "", "NodeWarning"),

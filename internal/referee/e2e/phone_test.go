@@ -245,7 +245,7 @@ func (p *phone) run() {
 }
 
 func (p *phone) token(h habits, expired bool) string {
-	secret, claims := p.w.secret, map[string]any{"sub": p.user, "exp": time.Now().Add(2 * time.Hour).Unix(), "binds": p.groups, "iss": "first"}
+	secret, claims := p.w.secret, map[string]any{"sub": p.user, "iat": time.Now().Unix(), "exp": time.Now().Add(2 * time.Hour).Unix(), "binds": p.groups, "iss": "first"}
 	if h.wrongKey {
 		secret = append([]byte("x"), secret...)
 	}

@@ -52,7 +52,7 @@ func TestShadowDoesTheWorkOfProduction(t *testing.T) {
 	defer stop()
 	browser := &http.Transport{TLSClientConfig: &tls.Config{InsecureSkipVerify: true, ClientSessionCache: tls.NewLRUClientSessionCache(1)}}
 	connect := func(origin, user string) (token string) {
-		claims := jwt.MapClaims{"sub": user, "groups": []string{"of-" + user}, "exp": time.Now().Add(time.Hour).Unix()}
+		claims := jwt.MapClaims{"sub": user, "groups": []string{"of-" + user}, "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix()}
 		token, _ = jwt.NewWithClaims(jwt.SigningMethodEdDSA, claims).SignedString(private)
 		request, _ := http.NewRequestWithContext(ctx, "GET", origin+"/connect?token="+token, nil)
 		response, err := browser.RoundTrip(request)

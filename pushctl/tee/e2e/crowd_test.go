@@ -106,7 +106,7 @@ func (c *crowd) address(user int) string {
 	}
 	query := url.Values{"user": {fmt.Sprint("u", user)}, "group": groups}
 	if c.tokens {
-		claims := jwt.MapClaims{"sub": query.Get("user"), "groups": groups, "exp": time.Now().Add(time.Hour).Unix()}
+		claims := jwt.MapClaims{"sub": query.Get("user"), "groups": groups, "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix()}
 		token, _ := jwt.NewWithClaims(jwt.SigningMethodRS256, claims).SignedString(c.node.key)
 		query = url.Values{"token": {token}, "resume": {"1"}, "gpos": {"@"}}
 	}

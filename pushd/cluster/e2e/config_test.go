@@ -55,7 +55,7 @@ func (b browser) allServe(files tlsfile.Files) {
 
 // stream opens a connection that never reconnects.
 func (b browser) stream(n *node, user string) *bufio.Scanner {
-	token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": user, "exp": time.Now().Add(24 * time.Hour).Unix()}).SignedString(b.key)
+	token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": user, "iat": time.Now().Unix(), "exp": time.Now().Add(24 * time.Hour).Unix()}).SignedString(b.key)
 	client := &http.Client{Transport: &http.Transport{TLSClientConfig: b.trust}, Timeout: 10 * testlan.Patience}
 	r, err := client.Get("https://" + n.tlsAddr() + "/connect?token=" + token)
 	if err != nil || r.StatusCode != http.StatusOK {

@@ -103,7 +103,7 @@ func newCrowd(t testing.TB, f *fleet, h *history, n int, silence time.Duration, 
 		if together {
 			d.told = f.nodes[0].addr
 		}
-		claims := jwt.MapClaims{"sub": userName(user), "exp": time.Now().Add(24 * time.Hour).Unix(), "groups": []string{groupName(group)}}
+		claims := jwt.MapClaims{"sub": userName(user), "iat": time.Now().Unix(), "exp": time.Now().Add(24 * time.Hour).Unix(), "groups": []string{groupName(group)}}
 		var err error
 		if d.token, err = jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString(f.key); err != nil {
 			t.Fatal(err)

@@ -69,7 +69,7 @@ type herd struct {
 func newHerd(b *testing.B, f *fleet, n int) *herd {
 	h, source := &herd{advice: make([]atomic.Int64, n)}, f.lan.More(min(50, 1+n/10_000))
 	for i := range n {
-		token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": userName(i), "exp": time.Now().Add(24 * time.Hour).Unix()}).SignedString(f.key)
+		token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": userName(i), "iat": time.Now().Unix(), "exp": time.Now().Add(24 * time.Hour).Unix()}).SignedString(f.key)
 		h.tokens = append(h.tokens, token)
 	}
 	again := func(i int) {

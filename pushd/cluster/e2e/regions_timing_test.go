@@ -27,7 +27,7 @@ func BenchmarkRegions(b *testing.B) {
 	visit := func(kind, prefix string) {
 		users++
 		user, gateway, entry := fmt.Sprint(prefix, users), f.nodes[users%2], f.nodes[users/2%2]
-		token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": user, "exp": time.Now().Add(time.Hour).Unix()}).SignedString(f.key)
+		token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": user, "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix()}).SignedString(f.key)
 		request, _ := http.NewRequestWithContext(b.Context(), http.MethodGet, "http://"+gateway.addr+"/connect?resume=1", nil)
 		request.Header.Set("Authorization", "Bearer "+token)
 		began := time.Now()

@@ -247,7 +247,7 @@ func TestDrillTouchesNothingOutsideItself(t *testing.T) {
 	other.do("n2", args...)
 	other.refused("runs a drill", "n2", args...)
 
-	token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann", "exp": time.Now().Add(24 * time.Hour).Unix()}).SignedString(j.key)
+	token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": "ann", "iat": time.Now().Unix(), "exp": time.Now().Add(24 * time.Hour).Unix()}).SignedString(j.key)
 	if err := exec.Command("curl", "-sf", "--noproxy", "*", "http://"+drill.addr+"/connect?poll=1&token="+token).Run(); err != nil {
 		t.Fatal("the drill serves no client: ", err)
 	}

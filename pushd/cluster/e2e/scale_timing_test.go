@@ -105,7 +105,7 @@ type stream struct {
 }
 
 func (n *node) connect(user int, last string) *stream {
-	token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": userName(user), "exp": time.Now().Add(24 * time.Hour).Unix()}).SignedString([]byte(tokenKey))
+	token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": userName(user), "iat": time.Now().Unix(), "exp": time.Now().Add(24 * time.Hour).Unix()}).SignedString([]byte(tokenKey))
 	resp, err := (&http.Client{Transport: &http.Transport{}}).Get("http://" + n.addr + "/connect?resume=1&token=" + token + "&last=" + last)
 	if err != nil {
 		n.t.Fatal(err)

@@ -92,7 +92,7 @@ func newStoredCheckOf(t *testing.T, f *fleet, r *rand.Rand, prefix string) *stor
 		for _, g := range groups[:followed] {
 			testlan.Eventually(t, user+" follows "+g, func() bool { _, err := f.nodes[0].api.Follow(t.Context(), user, g); return err == nil })
 		}
-		claims := jwt.MapClaims{"sub": user, "exp": time.Now().Add(time.Hour).Unix(), "groups": groups[followed:]}
+		claims := jwt.MapClaims{"sub": user, "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix(), "groups": groups[followed:]}
 		token, err := jwt.NewWithClaims(jwt.SigningMethodHS256, claims).SignedString(f.key)
 		if err != nil {
 			t.Fatal(err)

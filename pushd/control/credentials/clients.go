@@ -57,6 +57,7 @@ func DescribeAuth(cfg *config.Config, items *distributed.Items, tokens *auth.JWT
 		}
 	}
 	a.Keys, a.Failing = tokens.State()
+	a.WithoutIAT = tokens.WithoutIAT()
 	for _, err := range slices.Concat(items.TokenSecret.Failing(), items.TokenKeys.Failing()) {
 		a.Failing = append(a.Failing, err.Error())
 	}
