@@ -90,8 +90,9 @@ func TestPythonSignsTokens(t *testing.T) {
 	t.Parallel()
 	f := func(t *testing.T, key string, flags ...string) {
 		program := strings.Replace(snippet(t, "sign_token("), `"secret"`, `"`+key+`"`, 1)
-		token := runPython(t, program+"print(token)")
-		client := startNode(t, append(flags, "--auth", "jwt")...).Dial("token=" + token)
+		n := startNode(t, append(flags, "--auth", "jwt")...)
+		n.Call("DELETE", "/v1/users/alice/tokens", "") // only a token with iat counts as later
+		client := n.Dial("token=" + runPython(t, program+"print(token)"))
 		client.Send(`{"type":"bind","group":"room:7","ref":1}`)
 		client.Until(`{"type":"ok","ref":1`)
 		client.Send(`{"type":"bind","group":"staff","ref":2}`)

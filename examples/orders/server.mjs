@@ -14,7 +14,8 @@ const orders = []; // yours are in a database
 /** A token for a page, in the form of a JSON Web Token. Staff is in a group that nobody else may join. */
 function token(user) {
   const encode = value => Buffer.from(JSON.stringify(value)).toString("base64url");
-  const claims = { sub: user, exp: Math.floor(Date.now() / 1000) + Number(TOKEN_SECONDS), binds: [], groups: user === "staff" ? ["orders"] : [] };
+  const now = Date.now() / 1000;
+  const claims = { sub: user, iat: now, exp: Math.floor(now) + Number(TOKEN_SECONDS), binds: [], groups: user === "staff" ? ["orders"] : [] };
   const text = `${encode({ alg: "HS256" })}.${encode(claims)}`;
   return `${text}.${createHmac("sha256", secret).update(text).digest("base64url")}`;
 }

@@ -27,7 +27,8 @@ def sign_token(key: bytes, user: str, ttl: int = 3600, binds: Sequence[str] = ()
     """
     is_pem = b"-----BEGIN " in key
     header = {"alg": "ES256" if is_pem else "HS256", "typ": "JWT"}
-    claims = {"sub": user, "exp": int(time.time()) + ttl, "binds": list(binds)}
+    now = time.time()  # with its fraction, the token counts as later than a revocation in the same second
+    claims = {"sub": user, "iat": now, "exp": int(now) + ttl, "binds": list(binds)}
     text = b".".join(_base64url(json.dumps(part).encode()) for part in (header, claims))
     signature = _sign_es256(key, text) if is_pem else hmac.digest(key.rstrip(b"\r\n"), text, "sha256")
     return (text + b"." + _base64url(signature)).decode()

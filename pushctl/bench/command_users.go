@@ -154,6 +154,7 @@ func signer(c *cli.Context, common map[string]any) (func(map[string]any) (string
 	common["exp"] = time.Now().Add(c.Duration("for") + 24*time.Hour).Unix()
 	return func(claims map[string]any) (string, error) {
 		maps.Copy(claims, common)
+		claims["iat"] = float64(time.Now().UnixMilli()) / 1000
 		token := jwt.NewWithClaims(method, jwt.MapClaims(claims))
 		if c.IsSet("kid") {
 			token.Header["kid"] = c.String("kid")

@@ -57,7 +57,7 @@ async def pushctl(*words):
 def token(user, secret):
     def encode(b):
         return base64.urlsafe_b64encode(b).rstrip(b"=")
-    text = encode(b'{"alg":"HS256"}') + b"." + encode(json.dumps({"sub": user, "exp": int(time.time()) + args.seconds + 600}).encode())
+    text = encode(b'{"alg":"HS256"}') + b"." + encode(json.dumps({"sub": user, "iat": time.time(), "exp": int(time.time()) + args.seconds + 600}).encode())
     return (text + b"." + encode(hmac.digest(secret.encode(), text, "sha256"))).decode()
 
 

@@ -34,7 +34,8 @@ type Login struct {
 
 // Sign returns a token.
 func (s Signer) Sign(l Login) string {
-	claims := map[string]any{"sub": l.Users[0], "exp": time.Now().Add(tokenLasts).Unix(), "binds": []string{"*"}, "publishes": []string{"*"}} // as with --auth none
+	now := time.Now()
+	claims := map[string]any{"sub": l.Users[0], "iat": now.Unix(), "exp": now.Add(tokenLasts).Unix(), "binds": []string{"*"}, "publishes": []string{"*"}} // as with --auth none
 	for name, value := range map[string]string{"aud": s.Audience, "iss": s.Issuer, teewire.KeyClaim: l.Key} {
 		if value != "" {
 			claims[name] = value
@@ -46,7 +47,7 @@ func (s Signer) Sign(l Login) string {
 	if len(l.Users) > 1 {
 		claims["logins"] = l.Users[1:]
 	}
-	payload, _ := json.Marshal(claims)  // strings and a number
+	payload, _ := json.Marshal(claims)  // strings and numbers
 	const framing, paddedMax = 81, 8000 // bytes: the header and the signature; below a node's limit
 	missing := (min(l.Bytes, paddedMax)-framing)*3/4 - len(payload) - len(`,"pad":""`)
 	if missing > 0 {
