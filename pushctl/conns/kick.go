@@ -29,6 +29,7 @@ func Kick(e *app.Env) *cli.Command {
 		Flags: []cli.Flag{
 			&cli.StringFlag{Name: "user", Usage: "close every connection of `USER`"},
 			&cli.DurationFlag{Name: "bar", Aliases: []string{"for"}, Usage: "ban USER for `TIME`; 0 lifts the ban"},
+			app.ExactFlag(),
 		},
 		Action: e.On(0, 1, kick),
 	}
@@ -46,6 +47,9 @@ func kick(o *app.Options, c *cli.Context) error {
 		return app.Misuse(notConn)
 	case notConn == nil && c.IsSet("bar"):
 		return app.Usagef("kick: --bar applies only to users: run pushctl kick --user USER --bar TIME")
+	}
+	if err := app.CheckNames(c, "user"); err != nil {
+		return err
 	}
 	nodes, err := o.Clients(c.Context)
 	if err != nil {

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -16,19 +17,26 @@ import (
 // Erase removes users from the fleet.
 func Erase(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "erase", Category: "change", Usage: "erase the data of users from all nodes", UsageText: "pushctl erase USER...",
-		Description: `This command closes the connections of up to 1,000 users, and refuses their earlier tokens. It deletes their messages, the group messages whose "from" is one of them, their acknowledgements and their follows. It also removes them from jobs, replay buffers and the message history. The data is unreadable when the command succeeds, and "pushctl wipe" shows when its bytes are gone from the disks. This cannot be undone. Existing backups and recordings are not changed. The exit code is 3 if a node has not confirmed the erasure. It is safe to run the command again.
+		Name: "erase", Category: "change", Usage: "erase the data of users from all nodes", UsageText: "pushctl erase USER...\npushctl erase --users-file FILE [--column NAME]",
+		Description: `This command closes the connections of the users, and refuses their earlier tokens. It deletes their messages, the group messages whose "from" is one of them, their acknowledgements and their follows. It also removes them from jobs, replay buffers and the message history. The data is unreadable when the command succeeds, and "pushctl wipe" shows when its bytes are gone from the disks. This cannot be undone. Existing backups and recordings are not changed. The exit code is 3 if a node has not confirmed the erasure. It is safe to run the command again.
+
+` + app.NamesHelp + `
 
   pushctl erase u-88121 u-90210
-  pushctl erase u-88121
+  pushctl erase --users-file leavers.csv --column user_id
   pushctl wipe --now`,
-		Action: e.On(1, pushdapi.EraseMax, func(o *app.Options, c *cli.Context) error {
+		Flags: app.NameFlags("users"),
+		Action: e.On(0, -1, func(o *app.Options, c *cli.Context) error {
+			users, err := o.Names(c, "users", c.Args().Slice())
+			if err != nil {
+				return err
+			}
 			node, err := oneNode(c.Context, o)
 			if err != nil {
 				return err
 			}
 			var r pushdapi.Erased
-			showWaiting(o, "waiting for the nodes", func() { r, err = node.Erase(c.Context, c.Args().Slice()...) })
+			showWaiting(o, "waiting for the nodes", func() { r, err = eraseUsers(c.Context, node, users) })
 			if err != nil {
 				return err
 			}
@@ -38,6 +46,24 @@ func Erase(e *app.Env) *cli.Command {
 			return app.Partial(errors.New("the data has not been erased on all nodes yet"))
 		}),
 	}
+}
+
+// eraseUsers erases any number of users. The result has the nodes of the first incomplete call, or else of the last call.
+func eraseUsers(ctx context.Context, node *pushdapi.Client, users []string) (pushdapi.Erased, error) {
+	all := pushdapi.Erased{Complete: true}
+	for done := 0; done < len(users); done += pushdapi.EraseMax {
+		r, err := node.Erase(ctx, users[done:min(len(users), done+pushdapi.EraseMax)]...)
+		if err != nil {
+			return all, app.StoppedAt(done, users, err)
+		}
+		r.Messages += all.Messages
+		r.Follows += all.Follows
+		if !all.Complete {
+			r.Complete, r.Nodes, r.UnansweredNodes = false, all.Nodes, all.UnansweredNodes
+		}
+		all = r
+	}
+	return all, nil
 }
 
 // showWaiting reports the time that work has taken, once that is more than two seconds.

@@ -76,11 +76,7 @@ func (c *Client) Delete(ctx context.Context, d Deletion) (result Deleted, err er
 
 // Erase makes the data of users unreadable on all nodes. It waits for them, beyond the client's timeout.
 func (c *Client) Erase(ctx context.Context, users ...string) (e Erased, err error) {
-	order := EraseOrder{Users: users}
-	if len(users) == 1 { // release 0.8.0 knows only this field
-		order = EraseOrder{User: users[0]}
-	}
-	err = c.await(ctx, http.MethodPost, "/v1/erase", order, &e)
+	err = c.await(ctx, http.MethodPost, "/v1/erase", EraseOrder{Users: users}, &e)
 	return e, err
 }
 
