@@ -28,7 +28,7 @@ func TestDurationsOfTheAPI(t *testing.T) {
 			t.Errorf("%s in a message: got %v and %v, want %v", text, m.TTL, err, want)
 		}
 	}
-	for _, text := range []string{"8d", "-1d", "5%"} {
+	for _, text := range []string{"3651d", "-1d", "5%"} {
 		if _, err := duration(text, barMax); err == nil {
 			t.Errorf("%s was accepted", text)
 		}

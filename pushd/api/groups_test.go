@@ -64,8 +64,8 @@ func TestBar(t *testing.T) {
 	f("", 200, `{"kicked":1}`, false)
 	f("?bar=", 400, `{"code":"bad_field"`, false)
 	f("?ban=1h", 400, `{"code":"bad_field"`, false)
-	f("?bar=8d", 400, `{"code":"bad_field"`, false)
-	f("?bar=200h", 400, `{"code":"bad_field"`, false)
+	f("?bar=3651d", 400, `{"code":"bad_field"`, false)
+	f("?bar=87601h", 400, `{"code":"bad_field"`, false)
 	f("?bar=10m", 200, `{"kicked":1}`, true)
 	f("?bar=60", 200, `{"kicked":1}`, true)
 	f("?bar=0", 200, `{"kicked":1}`, false)
@@ -89,7 +89,7 @@ func TestEndLogin(t *testing.T) {
 		}
 	}
 	f("", 400, `{"code":"bad_field","error":"bar is missing`, false)
-	f("?bar=200h", 400, `{"code":"bad_field"`, false)
+	f("?bar=87601h", 400, `{"code":"bad_field"`, false)
 	f("?bar=1h", 200, `{"kicked":1}`, true)
 	f("?bar=0", 200, `{"kicked":`, false)
 }
@@ -106,6 +106,7 @@ func TestLoginBanOutlastsTheLeeway(t *testing.T) {
 	}
 	f("logins/a?bar=1s", time.Second+2*auth.LeewayMax)
 	f("logins/a?bar=168h", 168*time.Hour+2*auth.LeewayMax)
+	f("logins/a?bar=14d", 14*24*time.Hour+2*auth.LeewayMax)
 	f("logins/a?bar=0", 0)
 	f("sessions?bar=1h", time.Hour)
 }

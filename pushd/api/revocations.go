@@ -19,8 +19,8 @@ import (
 // request after a later one, and must not take it for new.
 const stampParameter = "stamp"
 
-// barMax limits ?bar=.
-const barMax = 7 * 24 * time.Hour
+// barMax limits ?bar=. A logout lasts as long as its tokens, so this is the highest value of tokens.lifetime_max.
+const barMax = 87600 * time.Hour
 
 // loginBanMargin is how long a token can outlive its lifetime on any node: the issuer's clock may be ahead by the
 // leeway, and the node accepts the token for the leeway after exp.
