@@ -1,6 +1,7 @@
 package streams
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,20 +20,18 @@ const deletePrefix = "$JS.API.STREAM.MSG.DELETE."
 // BlockBytes is the size of the blocks that the server loads to read or delete one message.
 const BlockBytes = 8 << 20
 
-// The server's answers to the deletion of a record that does not exist.
+// The server's refusals of a deletion.
 const (
 	codeSequenceNotFound jetstream.ErrorCode = 10043
-	codeDeleteFailed     jetstream.ErrorCode = 10057
+	codeDeleteFailed     jetstream.ErrorCode = 10057 // for every failure, and also for a record that is already gone
 )
 
 func deletionOf(seq uint64) []byte { return fmt.Appendf(nil, `{"seq":%d,"no_erase":true}`, seq) }
 
-func deletionError(response *nats.Msg) error {
-	err := refusalOf(response)
-	if refusal, ok := errors.AsType[*jetstream.APIError](err); ok && (refusal.ErrorCode == codeDeleteFailed || refusal.ErrorCode == codeSequenceNotFound) {
-		return nil
-	}
-	return err
+// mayBeGone reports whether the refusal of a deletion can mean that the record does not exist.
+func mayBeGone(err error) bool {
+	refusal, ok := errors.AsType[*jetstream.APIError](err)
+	return ok && (refusal.ErrorCode == codeDeleteFailed || refusal.ErrorCode == codeSequenceNotFound)
 }
 
 // deletionsMax limits the deletions that a write may have to wait for.
@@ -89,5 +88,24 @@ func (c *Client) deleteTogether(ctx context.Context, stream string, positions []
 	for i, seq := range positions {
 		bodies[i] = deletionOf(seq)
 	}
-	return c.pipeline(ctx, deletionsMax, requestsTo(deletePrefix+stream, bodies), func(_ int, m *nats.Msg) error { return deletionError(m) })
+	var failed [][]byte // queries for the records whose deletion has failed
+	var causes []error
+	err := c.pipeline(ctx, deletionsMax, requestsTo(deletePrefix+stream, bodies), func(i int, m *nats.Msg) error {
+		err := refusalOf(m)
+		if mayBeGone(err) {
+			failed, causes = append(failed, At(positions[i])), append(causes, err)
+			return nil
+		}
+		return err
+	})
+	if err != nil || len(failed) == 0 {
+		return err
+	}
+	var remains error
+	err = c.GetManyFromLeader(ctx, stream, failed, func(i int, _ []byte, seq uint64) {
+		if seq != 0 {
+			remains = fmt.Errorf("delete record %d of %s: %w", seq, stream, causes[i])
+		}
+	})
+	return cmp.Or(remains, err)
 }

@@ -29,5 +29,8 @@ func (c *Client) AwaitApplied(ctx context.Context, stream string) error {
 	if err != nil {
 		return err
 	}
-	return deletionError(m)
+	if err := refusalOf(m); !mayBeGone(err) {
+		return err
+	}
+	return nil
 }
