@@ -36,6 +36,9 @@ type Job struct {
 	Error   string    `json:"error,omitempty"` // why it does not get on, or has failed
 }
 
+// JobLifetime is how long the store keeps the records of a job, and all other records of their stream.
+const JobLifetime = 7 * 24 * time.Hour
+
 // The states of a job.
 const (
 	JobRunning   = "running"

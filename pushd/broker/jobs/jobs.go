@@ -11,6 +11,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"hash/maphash"
+	"math"
 	"net/http"
 	"regexp"
 	"slices"
@@ -190,12 +191,27 @@ func (s *Jobs) Start(ctx context.Context, m pushdapi.Send, rate float64, by Owne
 	if err := s.write(ctx, &j, &m, roll); err != nil {
 		return j.Job, err
 	}
+	if err := j.checkRate(); err != nil {
+		return j.Job, err
+	}
 	defer s.rouse()
 	err := s.update(ctx, func(b *book) (err error) {
 		listed, err = b.add(j, int(s.Knobs.Max.Get()))
 		return err
 	})
 	return listed.Job, err
+}
+
+// checkRate refuses a rate at which the job would not finish before its list of users expires.
+func (j *job) checkRate() error {
+	users, left := float64(j.Users-j.Sent), time.Until(j.Created.Add(pushdapi.JobLifetime)).Seconds()
+	switch {
+	case users <= j.Rate*left:
+		return nil
+	case users > rateMax*left:
+		return refuse(http.StatusConflict, "job", "the job's list of users expires a week after its start: cancel the job, and start a new one")
+	}
+	return refuse(http.StatusBadRequest, "bad_field", "the job would not finish before its list of users expires, a week after its start: give a rate of at least %.0f", math.Ceil(users/left))
 }
 
 func (b *book) add(j job, most int) (job, error) {
@@ -271,6 +287,11 @@ func (s *Jobs) Change(ctx context.Context, id string, c pushdapi.JobChange) (pus
 			return refuse(http.StatusConflict, "job", "job %s is %s and can no longer be changed: start a new job", id, j.State)
 		}
 		j.State, j.Rate = cmp.Or(c.State, j.State), cmp.Or(c.Rate, j.Rate)
+		if !j.Over() && (c.Rate != 0 || c.State == pushdapi.JobRunning) {
+			if err := j.checkRate(); err != nil {
+				return err
+			}
+		}
 		now = *j
 		return nil
 	})

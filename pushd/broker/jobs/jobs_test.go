@@ -219,3 +219,42 @@ func TestAnApplicationLeavesSlotsForOthers(t *testing.T) {
 	f("application chat", 4)
 	f("", 4)
 }
+
+func TestJobMustFinishBeforeItsListExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld()
+		s := New(Config{Store: w, Knobs: NewKnobs(knob.NewRegistry())})
+		expect := func(err error, refusal string) {
+			t.Helper()
+			if (err == nil) != (refusal == "") || !strings.Contains(fmt.Sprint(err), refusal) {
+				t.Errorf("got %v, want %q", err, refusal)
+			}
+		}
+		start := func(rate float64) error {
+			_, err := s.Start(t.Context(), pushdapi.Send{ID: "sale"}, rate, Owner{}, func(add func(string) error, _ func()) (err error) {
+				for i := 0; i <= int(pushdapi.JobLifetime.Seconds()) && err == nil; i++ {
+					err = add(strconv.Itoa(i))
+				}
+				return err
+			})
+			return err
+		}
+		change := func(state string, rate float64) error {
+			_, err := s.Change(t.Context(), "sale", pushdapi.JobChange{State: state, Rate: rate})
+			return err
+		}
+		expect(start(1), "at least 2")
+		if len(w.revisions) > 0 {
+			t.Errorf("the refused job has left %d records", len(w.revisions))
+		}
+		expect(start(2), "")
+		expect(change("", 1), "at least 2")
+		expect(change(pushdapi.JobPaused, 0), "")
+		time.Sleep(6 * 24 * time.Hour)
+		expect(change(pushdapi.JobRunning, 0), "at least 8")
+		expect(change(pushdapi.JobRunning, 8), "")
+		time.Sleep(24 * time.Hour)
+		expect(change("", rateMax), "start a new one")
+		expect(change(pushdapi.JobCancelled, 0), "")
+	})
+}

@@ -12,10 +12,8 @@ import (
 
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
-
-// recordsAge is how long the stream Jobs keeps a record.
-const recordsAge = 7 * 24 * time.Hour
 
 // Get returns a record of the stream Jobs from its leader. The revision is 0 if there is none.
 func (c *Client) Get(ctx context.Context, key string) (value []byte, revision uint64, err error) {
@@ -67,7 +65,7 @@ func (c *Client) createJobs(ctx context.Context) error {
 	_, err := c.JS.Stream(ctx, Jobs)
 	if errors.Is(err, jetstream.ErrStreamNotFound) {
 		_, err = c.JS.CreateStream(ctx, jetstream.StreamConfig{Name: Jobs, Subjects: []string{JobPrefix + ">"}, Storage: jetstream.FileStorage,
-			Replicas: c.Replicas, MaxMsgsPerSubject: 1, MaxAge: recordsAge, Duplicates: time.Second})
+			Replicas: c.Replicas, MaxMsgsPerSubject: 1, MaxAge: pushdapi.JobLifetime, Duplicates: time.Second})
 	}
 	return err
 }
