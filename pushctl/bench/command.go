@@ -40,14 +40,14 @@ func benchFlood(e *app.Env) *cli.Command {
 		Description: `This command first prints the resources that the run needs, and refuses to start if the machine's limits are too low. During the run, it prints the numbers of open connections, closed connections and received messages every second.
 
   pushctl bench flood --conns 15000 --ramp 2000/s --profile fast,slow=1%,stalled=0.5% --for 60s`,
-		Flags: app.Flags(clientFlags(10_000), reportFlag(""),
+		Flags: app.Flags(clientFlags(10_000), reportFlag(),
 			&cli.DurationFlag{Name: "for", Usage: "keep the connections open for `TIME`; 0 means until interrupted", Value: time.Minute}),
 		Action: benchAction(e, func(b *benchRun) (*Report, error) {
 			cl, err := b.clients()
 			if err != nil {
 				return nil, err
 			}
-			return RunFlood(b.Context.Context, b.out, b.target, Load{Clients: cl, For: b.Duration("for"), Report: b.String("report")})
+			return RunFlood(b.Context.Context, b.out, b.target, Load{Clients: cl, For: b.Duration("for"), Report: reportName(b.Context)})
 		}),
 	}
 }
@@ -60,7 +60,7 @@ func benchMsggen(e *app.Env) *cli.Command {
 
   pushctl bench msggen --rate 1000/s --arrivals poisson --users 10000 --choice zipf --for 60s
   pushctl bench msggen --num 100 --interval 10ms --count 100000`,
-		Flags: app.Flags(publishFlags("1000/s"), reportFlag(""), testFleetFlag(),
+		Flags: app.Flags(publishFlags("1000/s"), reportFlag(), testFleetFlag(),
 			&cli.IntFlag{Name: "users", Usage: "publish to `N` users, named u-0, u-1 and so on", Value: 10_000},
 			&cli.IntFlag{Name: "num", Usage: "send `N` messages at a time", Value: 1},
 			&cli.DurationFlag{Name: "interval", Usage: "send a batch at intervals of `TIME`, instead of using --rate"},
@@ -75,7 +75,7 @@ func benchMsggen(e *app.Env) *cli.Command {
 			if every := b.Duration("interval"); every > 0 {
 				p.Rate = float64(max(p.Burst, 1)) / every.Seconds()
 			}
-			return RunMsggen(b.Context.Context, b.out, b.target, Load{Publish: p, For: b.Duration("for"), Report: b.String("report")})
+			return RunMsggen(b.Context.Context, b.out, b.target, Load{Publish: p, For: b.Duration("for"), Report: reportName(b.Context)})
 		}),
 	}
 }
@@ -88,7 +88,7 @@ func benchSoak(e *app.Env) *cli.Command {
 
   pushctl bench soak --conns 10000 --rate 1000/s --for 60s
   pushctl bench soak --rate max --for 10s`,
-		Flags: app.Flags(clientFlags(10_000), publishFlags("1000/s"), reportFlag(""), allowFlags(),
+		Flags: app.Flags(clientFlags(10_000), publishFlags("1000/s"), reportFlag(), allowFlags(),
 			&cli.DurationFlag{Name: "for", Usage: "publish for `TIME`", Value: time.Minute},
 			&cli.BoolFlag{Name: "pipeline", Usage: "same as --rate max"}),
 		Action: benchAction(e, func(b *benchRun) (*Report, error) {
@@ -103,7 +103,7 @@ func benchSoak(e *app.Env) *cli.Command {
 			if b.Bool("pipeline") {
 				p.Rate = 0
 			}
-			return RunSoak(b.Context.Context, b.out, b.target, Load{Clients: cl, Publish: p, For: b.Duration("for"), Report: b.String("report")})
+			return RunSoak(b.Context.Context, b.out, b.target, Load{Clients: cl, Publish: p, For: b.Duration("for"), Report: reportName(b.Context)})
 		}),
 	}
 }
@@ -115,7 +115,7 @@ func benchBroadcast(e *app.Env) *cli.Command {
 		Description: `This benchmark measures the CPU time per million deliveries, and how long a broadcast takes to reach the last client. It also measures how broadcasts affect concurrent messages to individual users.
 
   pushctl bench broadcast --conns 10000 --bytes 256`,
-		Flags: app.Flags(clientFlags(10_000), reportFlag(""), allowFlags(),
+		Flags: app.Flags(clientFlags(10_000), reportFlag(), allowFlags(),
 			app.SizeFlag("bytes", "send `N` bytes of data in each broadcast", 256),
 			&cli.IntFlag{Name: "rounds", Usage: "send `N` broadcasts of each kind", Value: 10},
 			&cli.StringFlag{Name: "rate", Usage: "also send `R` unicast messages per second", Value: "2000/s"}),
@@ -129,7 +129,7 @@ func benchBroadcast(e *app.Env) *cli.Command {
 				return nil, app.Misuse(err)
 			}
 			return RunBroadcast(b.Context.Context, b.out, b.target, Broadcast{Clients: cl, Rounds: b.Int("rounds"),
-				Bytes: b.Int("bytes"), Rate: rate, Size: 200, Report: b.String("report")})
+				Bytes: b.Int("bytes"), Rate: rate, Size: 200, Report: reportName(b.Context)})
 		}),
 	}
 }
@@ -141,7 +141,7 @@ func benchFloor(e *app.Env, p peers) *cli.Command {
 		Description: `The baseline server uses one thread, one epoll instance and one write per message. The two servers alternate, so that noise on the machine affects both equally. Compare the ratios, not the absolute numbers.
 
   pushctl bench floor --conns 9000 --rates 100/s,1000/s,10000/s --rounds 6`,
-		Flags: app.Flags(clientFlags(9_000), reportFlag(""), allowFlags(),
+		Flags: app.Flags(clientFlags(9_000), reportFlag(), allowFlags(),
 			&cli.StringFlag{Name: "rates", Usage: "measure at the rates `R,R,…`, in messages per second", Value: "1000/s"},
 			app.SizeFlag("size", "send `N` bytes of data in each message", 200),
 			app.SizeFlag("bytes", "send `N` bytes of data in each broadcast; 0 skips broadcasts", 256),
@@ -153,7 +153,7 @@ func benchFloor(e *app.Env, p peers) *cli.Command {
 				return nil, err
 			}
 			f := Floor{Clients: cl, Size: b.Int("size"), Cast: b.Int("bytes"), Rounds: b.Int("rounds"),
-				Phase: b.Duration("phase"), Report: b.String("report")}
+				Phase: b.Duration("phase"), Report: reportName(b.Context)}
 			for _, s := range splitRates(b.String("rates")) {
 				rate, err := app.ParseRate(s)
 				if err != nil || rate == 0 {
@@ -243,8 +243,16 @@ func publishFlags(rate string) []cli.Flag {
 	}
 }
 
-func reportFlag(base string) cli.Flag {
-	return &cli.StringFlag{Name: "report", Usage: "write the report to `NAME`.json, NAME.html and NAME.png; if NAME is empty, no files are written", Value: base}
+func reportFlag() cli.Flag {
+	return &cli.StringFlag{Name: "report", Usage: "write the report to `NAME`.json, NAME.html and NAME.png; \"none\" writes no files"}
+}
+
+// reportName returns the name of the report's files, or "" for none.
+func reportName(c *cli.Context) string {
+	if name := c.String("report"); name != "none" {
+		return name
+	}
+	return ""
 }
 
 func allowFlags() []cli.Flag {

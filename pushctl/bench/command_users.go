@@ -34,7 +34,7 @@ After the steady phase, each step disturbs the users, and waits until they have 
 
   pushctl bench users --test-fleet --key client-tokens.key --users 10000
   pushctl bench users --key secret --step cut --step 'upgrade=pushctl upgrade'`,
-		Flags: app.Flags(allowFlags(), reportFlag(""),
+		Flags: app.Flags(allowFlags(), reportFlag(),
 			&cli.StringFlag{Name: "key", Usage: "sign the users' tokens with the private key or shared secret in `FILE`"},
 			&cli.StringFlag{Name: "kid", Usage: "use `ID` as the key ID of the tokens"},
 			testFleetFlag(),
@@ -83,7 +83,7 @@ After the steady phase, each step disturbs the users, and waits until they have 
 
 // usersOf reads the flags that do not depend on the servers.
 func usersOf(c *cli.Context) (Users, error) {
-	u := Users{For: c.Duration("for"), Wait: c.Duration("wait"), Cgroups: c.StringSlice("cgroup"), Report: c.String("report")}
+	u := Users{For: c.Duration("for"), Wait: c.Duration("wait"), Cgroups: c.StringSlice("cgroup"), Report: reportName(c)}
 	u.Options = users.Options{Stored: !c.Bool("no-stored"), Patience: c.Duration("patience")}
 	u.Swarm.Conns = c.Int("users")
 	var err error

@@ -315,6 +315,9 @@ func teeReportCommand(e *app.Env) *cli.Command {
 				return err
 			}
 			name := c.String("report")
+			if name == "none" {
+				name = ""
+			}
 			if name != "" {
 				name = strings.TrimSuffix(name, ".html") + ".html"
 				if err := app.WriteFile(name, app.Shared, r.WriteHTML); err != nil {

@@ -57,7 +57,8 @@ var (
 	publicKey     = regexp.MustCompile(`"kty"\s*:|"keys"\s*:\s*\[|^(ssh-|ecdsa-sha2-)\S+ AAAA`)
 )
 
-// SharedSecret returns the signing key in the file of an HS256 secret: the content without the final line end.
+// SharedSecret returns the signing key in the file of an HS256 secret: the content without the final line end, and a text
+// also without the blanks around it. A node accepts that key whether or not its own copy has the blanks.
 // It refuses public keys, with which anybody could sign.
 func SharedSecret(data []byte) ([]byte, error) {
 	data = DecodeSecret(data)
@@ -73,6 +74,8 @@ func SharedSecret(data []byte) ([]byte, error) {
 	case !isText(data):
 	case bytes.ContainsAny(line, "\r\n") && (!wrappedBase64.Match(line) || hexLine.Match(line)):
 		return nil, fmt.Errorf("the secret has more than one line: %w", ErrAmbiguous)
+	case len(line) >= secretBytesMin:
+		return line, nil
 	}
 	return bytes.TrimRight(data, "\r\n"), nil
 }

@@ -46,6 +46,8 @@ func TestSharedSecret(t *testing.T) {
 	f := checker(t, SharedSecret)
 	hex := strings.Repeat("0f", 32)
 	f("\ufeff"+hex+"\r\n", hex)
+	f(" "+hex+" \t\r\n", hex)
+	f(hex[:31]+" \n", hex[:31]+" ") // too short without its blank
 	f(inUTF16(binary.LittleEndian, "\ufeff"+hex+"\r\n"), hex)
 	f(inUTF16(binary.LittleEndian, "\ufeff"+hex)+"\n", "!UTF-16 that is damaged")
 	f(inUTF16(binary.LittleEndian, hex), "!lacks a byte order mark")
