@@ -9,12 +9,14 @@ import (
 	"io"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
 	"github.com/pushfleet/pushfleet/client/publish"
+	"github.com/pushfleet/pushfleet/internal/text/jsontext"
 )
 
 // API calls the server API of a node. Each call is one request, without retries. A refusal by the node
@@ -32,7 +34,7 @@ func NewAPI(node string, o publish.Options) *API {
 
 // Broadcast sends a message to everybody, or to its Group.
 func (a *API) Broadcast(ctx context.Context, m publish.Message) (publish.Result, error) {
-	return call[publish.Result](ctx, a, request{method: http.MethodPost, path: []string{"broadcast"}, body: fields(m)})
+	return call[publish.Result](ctx, a, request{method: http.MethodPost, path: []string{"broadcast"}, body: fields(m), names: namesOf(m)})
 }
 
 // User reports whether a user is connected, and how.
@@ -130,7 +132,7 @@ func (a *API) SetFollow(ctx context.Context, user, group string, follow bool) (F
 // FollowAll makes a user follow up to 256 further groups in one write. It adds all of them, or none.
 func (a *API) FollowAll(ctx context.Context, user string, groups ...string) (Followed, error) {
 	body := map[string][]string{"groups": append([]string{}, groups...)}
-	return call[Followed](ctx, a, request{method: http.MethodPost, path: []string{"users", user, "groups"}, body: body})
+	return call[Followed](ctx, a, request{method: http.MethodPost, path: []string{"users", user, "groups"}, body: body, names: groups})
 }
 
 func (a *API) follows(ctx context.Context, method string, path ...string) ([]string, error) {
@@ -157,13 +159,13 @@ func afterSeq(seq uint64) url.Values {
 
 // Delete makes messages unreadable on all nodes, without a gap for clients.
 func (a *API) Delete(ctx context.Context, d Deletion) (Coverage, error) {
-	return call[Coverage](ctx, a, request{method: http.MethodPost, path: []string{"delete"}, body: d})
+	return call[Coverage](ctx, a, request{method: http.MethodPost, path: []string{"delete"}, body: d, names: []string{d.User, d.Group, d.Prefix, d.ID}})
 }
 
 // Erase makes all data of up to 1,000 users unreadable, including the group messages whose From is one of them, and
 // refuses their earlier tokens.
 func (a *API) Erase(ctx context.Context, users ...string) (Erased, error) {
-	return call[Erased](ctx, a, request{method: http.MethodPost, path: []string{"erase"}, body: map[string]any{"users": users}})
+	return call[Erased](ctx, a, request{method: http.MethodPost, path: []string{"erase"}, body: map[string]any{"users": users}, names: users})
 }
 
 // Wiped reports how far deleted data is gone from the disks.
@@ -176,7 +178,7 @@ func (a *API) Wiped(ctx context.Context) (Wiped, error) {
 func (a *API) StartJob(ctx context.Context, m publish.Message, rate float64) (Job, error) {
 	body := fields(m)
 	body["rate"] = rate
-	return call[Job](ctx, a, request{method: http.MethodPost, path: []string{"jobs"}, body: body})
+	return call[Job](ctx, a, request{method: http.MethodPost, path: []string{"jobs"}, body: body, names: namesOf(m)})
 }
 
 // Jobs returns the running jobs and the most recent finished jobs.
@@ -232,14 +234,22 @@ func fields(m publish.Message) map[string]any {
 	return body
 }
 
+func namesOf(m publish.Message) []string {
+	return slices.Concat([]string{m.User, m.Group, m.ID, m.Key, m.Event, m.From}, m.Users, m.Groups)
+}
+
 type request struct {
 	method string   // GET if empty
 	path   []string // segments after /v1, not yet escaped
 	query  url.Values
 	body   any
+	names  []string // in the body
 }
 
 func call[T any](ctx context.Context, a *API, r request) (result T, _ error) {
+	if err := jsontext.CheckNames(r.names); err != nil {
+		return result, err
+	}
 	address := a.node + "/v1"
 	for _, segment := range r.path {
 		if segment == "" {

@@ -4,7 +4,9 @@ import (
 	"fmt"
 	"net/http"
 	"net/http/httptest"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/pushfleet/pushfleet/client/publish"
 )
@@ -20,4 +22,22 @@ func TestSetFollowReturnsUnansweredNodes(t *testing.T) {
 			t.Errorf("%s: %+v, %v", method, got, err)
 		}
 	}
+}
+
+func TestNameThatIsNotUTF8IsRefused(t *testing.T) {
+	const bad = "jos\xe9"
+	f := func(_ any, err error) {
+		t.Helper()
+		if err == nil || !strings.Contains(err.Error(), "not UTF-8") {
+			t.Errorf("got %v", err)
+		}
+	}
+	api := NewAPI("http://127.0.0.1:0", publish.Options{})
+	f(api.Erase(t.Context(), "ann", bad))
+	f(api.Delete(t.Context(), Deletion{Prefix: bad, All: true}))
+	f(api.FollowAll(t.Context(), "ann", bad))
+	f(api.Broadcast(t.Context(), publish.Message{Group: bad}))
+	f(api.StartJob(t.Context(), publish.Message{Users: []string{bad}}, 1))
+	f(SignToken([]byte(tokenSecret), Claims{User: bad, TTL: time.Hour}))
+	f(SignSubscriptionToken([]byte(tokenSecret), SubscriptionClaims{User: "ann", Group: bad}))
 }

@@ -18,6 +18,8 @@ import (
 	"encoding/json"
 	"errors"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/text/jsontext"
 )
 
 // Claims say which user a token identifies and which rights it gives.
@@ -41,6 +43,9 @@ type Claims struct {
 func SignToken(secret []byte, c Claims) (string, error) {
 	if c.User == "" || c.TTL <= 0 {
 		return "", errors.New("a token needs a User and a positive TTL")
+	}
+	if err := jsontext.CheckNames([]string{c.User, c.SID}, c.Groups, c.Binds, c.Logins, c.Publishes); err != nil {
+		return "", err
 	}
 	return sign(secret, struct {
 		Sub string `json:"sub"`
@@ -68,6 +73,9 @@ type SubscriptionClaims struct {
 func SignSubscriptionToken(secret []byte, c SubscriptionClaims) (string, error) {
 	if c.User == "" || c.Group == "" || c.TTL < 0 || c.TTL > 15*time.Minute {
 		return "", errors.New("a subscription token needs a User, a Group and a TTL of at most 15 minutes")
+	}
+	if err := jsontext.CheckNames([]string{c.User, c.Group, c.Member}); err != nil {
+		return "", err
 	}
 	return sign(secret, struct {
 		Join string `json:"join"`

@@ -83,7 +83,7 @@ func TestResultsMustBelongToTheirMessages(t *testing.T) {
 	f := func(first, want string) {
 		t.Helper()
 		retry := response{200, `{"line":1,"id":"b"}` + "\n" + `{"line":2,"id":"c\ufffd"}`}
-		outcomes := sendTogether(t, &script{{200, first}, retry}, []Message{{ID: "a"}, {ID: "b"}, {ID: "c\xff"}})
+		outcomes := sendTogether(t, &script{{200, first}, retry}, []Message{{ID: "a"}, {ID: "b"}, {ID: "c\ufffd"}})
 		if got := strings.Join(outcomes, " "); got != want {
 			t.Errorf("%s: got %s, want %s", first, got, want)
 		}
@@ -94,4 +94,13 @@ func TestResultsMustBelongToTheirMessages(t *testing.T) {
 	f(a+refusal+`{"line":3,"id":"d"}`, "ok mismatch mismatch")
 	f(a+c, "ok mismatch mismatch")
 	f(a+refusal+`{"done":true,"error":"the body ended early"}`, "ok ok ok") // two lines had become one
+}
+
+func TestNameThatIsNotUTF8IsRefused(t *testing.T) {
+	const bad = "jos\xe9"
+	for _, m := range []Message{{User: bad}, {Users: []string{"ann", bad}}, {Group: bad}, {Groups: []string{bad}}, {User: "ann", ID: bad}, {Group: "g", From: bad}} {
+		if err := New([]string{"http://127.0.0.1:0"}, Options{}).Queue(t.Context(), m, nil); err == nil || !strings.Contains(err.Error(), "not UTF-8") {
+			t.Errorf("%+v: %v", m, err)
+		}
+	}
 }

@@ -24,6 +24,8 @@ import (
 	"net/http"
 	"sync"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/text/jsontext"
 )
 
 // Message is what is sent, to one of User, Users, Group and Groups.
@@ -149,6 +151,9 @@ func (p *Publisher) Send(ctx context.Context, m Message) (Result, error) {
 // Queue has a message sent behind all before it. It waits while 10,000 are unanswered. done, if it is
 // not nil, is told what became of the message, and must not wait.
 func (p *Publisher) Queue(ctx context.Context, m Message, done func(Result, error)) error {
+	if err := jsontext.CheckNames([]string{m.User, m.Group, m.ID, m.Key, m.Event, m.From}, m.Users, m.Groups); err != nil {
+		return err
+	}
 	data, err := json.Marshal(m.Data)
 	if err != nil {
 		return fmt.Errorf("encode message data: %w", err)
@@ -163,8 +168,7 @@ func (p *Publisher) Queue(ctx context.Context, m Message, done func(Result, erro
 	if p.made++; m.ID == "" {
 		m.ID = fmt.Sprintf("%s:%d", p.name, p.made)
 	}
-	id := string([]rune(m.ID)) // replaces invalid UTF-8, as json.Marshal does
-	p.waiting = append(p.waiting, &message{line: encode(m, data), id: id, until: time.Now().Add(patience), store: m.Class == "stored", done: done})
+	p.waiting = append(p.waiting, &message{line: encode(m, data), id: m.ID, until: time.Now().Add(patience), store: m.Class == "stored", done: done})
 	if p.idle == nil {
 		p.idle = make(chan struct{})
 		go p.run() // ends when nothing waits

@@ -18,6 +18,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"unicode/utf8"
 
 	"github.com/pushfleet/pushfleet/internal/api/badjson"
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
@@ -388,6 +389,8 @@ func body[T any](r *http.Request) (*T, error) {
 		return nil, refuse(keeperapi.CodeTooLong, "the body is longer than %d bytes: split the change", bodyMax)
 	} else if err != nil {
 		return nil, refuse(keeperapi.CodeMalformed, "cannot read the request body: %s", err)
+	} else if !utf8.Valid(b) {
+		return nil, refuse(keeperapi.CodeMalformed, "the body is not UTF-8; encode it as UTF-8")
 	}
 	v := new(T)
 	d := json.NewDecoder(bytes.NewReader(b))

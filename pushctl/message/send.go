@@ -18,6 +18,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/text/jsontext"
 	"github.com/pushfleet/pushfleet/internal/text/textfile"
 	"github.com/pushfleet/pushfleet/internal/text/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
@@ -115,6 +116,9 @@ func publish(e *app.Env, c *cli.Context, s pushdapi.Send, data string,
 	}
 	s.Class, s.TTL, s.ID, s.Key = c.String("class"), pushdapi.Duration(c.Duration("ttl")), c.String("id"), c.String("key")
 	s.Event, s.Retain, s.AckTimeout = c.String("event"), c.Bool("retain"), pushdapi.Duration(c.Duration("ack-timeout"))
+	if err := jsontext.CheckNames([]string{s.User, s.Group, s.ID, s.Key, s.Event, c.String("app")}, s.Users); err != nil {
+		return app.Misuse(err)
+	}
 	nodes, err := o.Clients(c.Context)
 	if err != nil {
 		return err
@@ -184,6 +188,9 @@ func readData(arg string, in io.Reader) (json.RawMessage, error) {
 	if err != nil {
 		return nil, err
 	}
+	if !utf8.Valid(b) {
+		return nil, errors.New("DATA is not valid UTF-8: save it as UTF-8, or encode binary data as base64")
+	}
 	if json.Valid(b) {
 		return json.RawMessage(strings.TrimSpace(string(b))), nil
 	}
@@ -211,9 +218,6 @@ func readBounded(r io.Reader) ([]byte, error) {
 	b, err = textfile.ToUTF8(b)
 	if err != nil {
 		return nil, fmt.Errorf("DATA %w", err)
-	}
-	if !utf8.Valid(b) {
-		return nil, errors.New("DATA is not valid UTF-8: save it as UTF-8, or encode binary data as base64")
 	}
 	return b, nil
 }

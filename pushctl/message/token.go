@@ -18,6 +18,7 @@ import (
 	"github.com/golang-jwt/jwt/v5"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
+	"github.com/pushfleet/pushfleet/internal/text/jsontext"
 	"github.com/pushfleet/pushfleet/internal/text/textfile"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/urfave/cli/v2"
@@ -80,6 +81,9 @@ func claimsOf(c *cli.Context) (jwt.MapClaims, error) {
 	}
 	if c.Duration("for") <= 0 {
 		return nil, app.Usagef("--for %s: expected a positive duration, for example 1h", c.Duration("for"))
+	}
+	if err := jsontext.CheckNames([]string{c.String("sub"), c.String("join")}, c.StringSlice("claim")); err != nil {
+		return nil, app.Misuse(err)
 	}
 	now := time.Now()
 	claims := jwt.MapClaims{"sub": c.String("sub"), "iat": float64(now.UnixMilli()) / 1000, "exp": now.Add(c.Duration("for")).Unix()}

@@ -72,11 +72,14 @@ type bodyError struct{ error }
 
 func (e bodyError) Unwrap() error { return e.error }
 
-// valueStart is the beginning of a JSON value, which is enough to tell an empty one. A list of users is not copied.
-type valueStart string
+// valueFacts is what readJSON checks of a JSON value. A list of users is not copied.
+type valueFacts struct {
+	start         string // enough to tell an empty value
+	halfSurrogate bool
+}
 
-func (v *valueStart) UnmarshalJSON(text []byte) error {
-	*v = valueStart(text[:min(len(text), len("null")+1)])
+func (v *valueFacts) UnmarshalJSON(text []byte) error {
+	*v = valueFacts{string(text[:min(len(text), len("null")+1)]), message.HasHalfSurrogate(text)}
 	return nil
 }
 
@@ -88,11 +91,14 @@ func readJSON(r *http.Request, into any) error {
 	if body = bytes.TrimPrefix(body, []byte("\ufeff")); !utf8.Valid(body) || !json.Valid(body) {
 		return message.BadJSON("the body must be a single JSON object in UTF-8")
 	}
-	var fields map[string]valueStart
+	var fields map[string]valueFacts
 	_ = json.Unmarshal(body, &fields) // what is no object is refused below
 	for to, value := range fields {   // a variable that was not set must not mean everybody
-		if v := string(value); isTarget(to) && (v == `""` || v == "null") && !(strings.EqualFold(to, "user") && namesTarget(fields)) {
+		if v := value.start; isTarget(to) && (v == `""` || v == "null") && !(strings.EqualFold(to, "user") && namesTarget(fields)) {
 			return message.BadField("the field %s is %s: specify a target, or omit the field", to, v)
+		}
+		if value.halfSurrogate && !strings.EqualFold(to, "data") { // the decoder would put U+FFFD in its place
+			return message.HalfSurrogate(to)
 		}
 	}
 	d := json.NewDecoder(bytes.NewReader(body))
@@ -103,7 +109,7 @@ func readJSON(r *http.Request, into any) error {
 	return nil
 }
 
-func namesTarget(fields map[string]valueStart) bool {
+func namesTarget(fields map[string]valueFacts) bool {
 	for name := range fields {
 		if isTarget(name) && !strings.EqualFold(name, "user") {
 			return true

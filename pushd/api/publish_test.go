@@ -210,7 +210,7 @@ func TestGoLibrariesKeepTheirConnection(t *testing.T) {
 	base, options := "http://"+serveDirect(t, newRig(t).mux), publish.Options{Transport: transport}
 	publisher, api := publish.New([]string{base}, options), backend.NewAPI(base, options)
 	for i := range 100 {
-		m := publish.Message{User: "bob", Data: i, ID: fmt.Sprint(i, "<é\xff")}
+		m := publish.Message{User: "bob", Data: i, ID: fmt.Sprint(i, "<é")}
 		if result, err := publisher.Send(t.Context(), m); err != nil || result.Delivered != 1 {
 			t.Fatal(result, err)
 		}

@@ -149,10 +149,15 @@ func (m *Message) str(sc *scanner, field string, max int, to *Text) error {
 // name is str for the name of a user or group.
 func (m *Message) name(sc *scanner, field string, max int, to *Text) error {
 	err := m.str(sc, field, max, to)
-	if err == nil && push.LooksLikePattern(to.Val) {
+	switch {
+	case err != nil:
+		return err
+	case push.LooksLikePattern(to.Val):
 		return BadField("%s %.60q %s", field, to.Val, push.NoPattern)
+	case len(to.Raw) != len(to.Val) && HasHalfSurrogate(to.Raw):
+		return HalfSurrogate(field)
 	}
-	return err
+	return nil
 }
 
 // names reads an array of names. one is what an error calls an element.

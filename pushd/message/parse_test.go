@@ -29,7 +29,7 @@ func TestParse(t *testing.T) {
 	}
 	f(`{"user":"u","data":1}`, "u", "", "1")
 	f(` { "data" : {"a":[1,2,{"b":null}]} , "user" : "u" , "id":"x" } `, "u", "x", `{"a":[1,2,{"b":null}]}`)
-	f(`{"user":"caf\u00e9 \ud83d\ude00 \"q\" \ud800","data":"\n\u0000"}`, "café 😀 \"q\" \uFFFD", "", `"\n\u0000"`)
+	f(`{"user":"caf\u00e9 \ud83d\ude00 \"q\" \\ud800","data":"\n\u0000"}`, "café 😀 \"q\" \\ud800", "", `"\n\u0000"`)
 	f(`{"us\u0065r":"escaped name","data":[]}`, "escaped name", "", "[]")
 	f(`{"user":"one","user":"two","data":-0.5e+7}`, "two", "", "-0.5e+7")
 	f(`{"user":"one","user":null,"data":true}`, "one", "", "true")
@@ -216,12 +216,31 @@ func furtherRules(line []byte, s *pushdapi.Send) error {
 			return bad
 		}
 	}
+	for _, name := range []string{"user", "users", "group", "groups"} {
+		if HasHalfSurrogate(fields[name]) {
+			return bad
+		}
+	}
 	for _, u := range s.Users {
 		if u == "" || len(u) > 255 {
 			return bad
 		}
 	}
 	return nil
+}
+
+func TestNameWithHalfASurrogatePairIsRefused(t *testing.T) {
+	f := func(line string, refused bool) {
+		t.Helper()
+		if err := Parse([]byte(line), new(Message)); (err != nil) != refused {
+			t.Errorf("%s: %v", line, err)
+		}
+	}
+	f(`{"user":"jos\udce9","data":1}`, true)
+	f(`{"users":["a","\ud83d\u0041"],"data":1}`, true)
+	f(`{"group":"\ude00\ud83d","data":1}`, true)
+	f(`{"groups":["\ud83d\ude00\ud83dx"],"data":1}`, true)
+	f(`{"user":"\ud83d\ude00\ufffd\n","data":"\ud83d"}`, false)
 }
 
 func FuzzParse(f *testing.F) {

@@ -268,6 +268,33 @@ func (m *Message) text(raw []byte) Text {
 
 var escaped = [256]byte{'"': '"', '\\': '\\', '/': '/', 'b': '\b', 'f': '\f', 'n': '\n', 'r': '\r', 't': '\t'} // constant
 
+// HasHalfSurrogate reports whether a valid JSON text has the escape of half a surrogate pair, which is no character.
+// Python writes such escapes for the bytes that it could not decode.
+func HasHalfSurrogate(text []byte) bool {
+	for {
+		i := bytes.IndexByte(text, '\\')
+		if i < 0 {
+			return false
+		}
+		isUnit := text[i+1] == 'u'
+		text = text[i+2:]
+		if r, _ := hex4(text); isUnit && utf16.IsSurrogate(r) {
+			if !bytes.HasPrefix(text[4:], []byte(`\u`)) {
+				return true
+			}
+			if low, _ := hex4(text[6:]); utf16.DecodeRune(r, low) == utf8.RuneError {
+				return true
+			}
+			text = text[10:]
+		}
+	}
+}
+
+// HalfSurrogate returns the refusal of a field for which HasHalfSurrogate is true.
+func HalfSurrogate(field string) error {
+	return BadField("%.60s has half of a surrogate pair, so it is not Unicode: check how the name was read", field)
+}
+
 // unescape appends the value of a scanned string. Half a surrogate pair becomes U+FFFD, as everywhere in Go.
 func unescape(dst, raw []byte) []byte {
 	for i := 0; i < len(raw); {

@@ -14,6 +14,7 @@ import (
 	"strconv"
 	"strings"
 	"sync/atomic"
+	"unicode/utf8"
 
 	"github.com/pushfleet/pushfleet/internal/api/badjson"
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
@@ -388,6 +389,8 @@ func body(r *http.Request, v any) error {
 		return refuse(http.StatusRequestEntityTooLarge, "too_large", "the body is longer than %d bytes", BodyMax)
 	} else if err != nil {
 		return badBody("cannot read the body: %s", err)
+	} else if !utf8.Valid(b) {
+		return badBody("the body is not UTF-8; encode it as UTF-8")
 	}
 	d := json.NewDecoder(bytes.NewReader(b))
 	d.DisallowUnknownFields()

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"time"
+	"unicode/utf8"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/broker"
@@ -84,6 +85,9 @@ func (e *event) messages(app *pusher.App) (all []*message.Message) {
 }
 
 func decode(body []byte, into any) error {
+	if !utf8.Valid(body) {
+		return badRequest("the body is not UTF-8")
+	}
 	if err := json.Unmarshal(body, into); err != nil {
 		if wrong, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && wrong.Field != "" {
 			return badRequest("%s must not be a JSON %s; data is a string, so encode it first", wrong.Field, wrong.Value)
