@@ -71,17 +71,16 @@ type Fleet struct {
 	began   time.Time
 	after   func(time.Duration, func()) // calls a function later, on another goroutine
 
-	active   atomic.Bool // core exists. A node that has never had a peer keeps no routing state
-	busy     atomic.Bool // published messages have no outcome yet
-	apart    atomic.Bool // see SetApart
-	mesh     link.Mesh
-	peers    atomic.Pointer[map[string]*peer]
-	homes    atomic.Pointer[func(partition.Name) string]
-	pins     atomic.Pointer[partition.Pins]
-	shared   atomic.Pointer[partition.Set] // see routing.Node.Shared
-	linked   atomic.Bool                   // there are peers
-	anyOlder atomic.Bool                   // see routing.Node.AnyOlder
-	soon     atomic.Bool                   // timer is set for an early tick
+	active atomic.Bool // core exists. A node that has never had a peer keeps no routing state
+	busy   atomic.Bool // published messages have no outcome yet
+	apart  atomic.Bool // see SetApart
+	mesh   link.Mesh
+	peers  atomic.Pointer[map[string]*peer]
+	homes  atomic.Pointer[func(partition.Name) string]
+	pins   atomic.Pointer[partition.Pins]
+	shared atomic.Pointer[partition.Set] // see routing.Node.Shared
+	linked atomic.Bool                   // there are peers
+	soon   atomic.Bool                   // timer is set for an early tick
 
 	changing sync.Mutex // held for a change of peers
 	changes  changes
@@ -213,7 +212,6 @@ func (f *Fleet) tick() {
 		f.offerIfDue()
 		f.repairIfDue()
 		f.core.Tick()
-		f.anyOlder.Store(f.core.AnyOlder())
 	})
 }
 

@@ -19,8 +19,6 @@ type Knobs struct {
 
 // NewKnobs declares them.
 func NewKnobs(r *knob.Registry) Knobs {
-	r.Int(knob.Spec{Name: "fleet.names_max", Unit: "names", Risk: knob.Low, Acts: knob.Restart,
-		Help: "This setting has no effect. It is still accepted for compatibility."}, 1<<20, 1<<10, 1<<28)
 	return Knobs{
 		Bytes: r.Bytes(knob.Spec{Name: "link.bytes_max", Risk: knob.Medium,
 			Help: `Size of the outgoing queue that this node keeps for each of the other nodes. When a queue is full, publishers wait for the time set by "publish.inbox_wait". If it is still full, their messages are dropped with the reason "link_full". The resend buffer, which holds published messages until the other nodes confirm them, has four times this size.`},

@@ -201,12 +201,6 @@ func needsGateway(records link.Records) bool {
 	return false
 }
 
-// A stopping node of release 0.8.0 offers its replay buffers, and waits for a response. This release has no use for them.
-const (
-	kindHandOn byte = 'O'
-	kindTaken  byte = 'T'
-)
-
 func (p *peer) handle(records link.Records, decoded []routing.Record) {
 	for _, record := range decoded {
 		r, _ := records.Next()
@@ -220,8 +214,6 @@ func (p *peer) handle(records link.Records, decoded []routing.Record) {
 			}
 		case kindRetained, kindOrder, kindRing:
 			p.f.onCopy(r)
-		case kindHandOn:
-			p.put([]byte{kindTaken}, true)
 		default:
 			_ = p.f.core.Receive(p.node, record) // the sender's request fails in the end
 		}

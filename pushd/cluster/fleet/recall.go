@@ -41,9 +41,6 @@ func (f *Fleet) Recall(q replay.Request, done func(*replay.Request, *replay.Snap
 	return true
 }
 
-// ReadSums is described at conn.Others.
-func (f *Fleet) ReadSums() bool { return !f.anyOlder.Load() }
-
 // recallFrom asks the node with an epoch. If that node does not subscribe to the user, it asks all that do.
 func (f *Fleet) recallFrom(epoch string, q *replay.Request, done func(*replay.Request, *replay.Snapshot)) {
 	groups := f.namesOf(nil, q.Groups)

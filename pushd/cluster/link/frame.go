@@ -16,9 +16,7 @@ const (
 	flagResend    = 1 << 0 // the frames after ack are missing
 	flagClose     = 1 << 1 // the sender closes the link, and has handled no frame after ack
 	flagSuccessor = 1 << 2 // with flagClose: another process takes over
-	flagQuiet     = 1 << 3 // always set, because release 0.8.0 refuses a frame without it
 	flagProbe     = 1 << 4 // respond at once
-	flagEnvelopes = 1 << 5 // always set, because release 0.8.0 sends no envelopes otherwise
 	flagDirect    = 1 << 6 // the sender has just had a frame of the receiver on the direct path
 )
 

@@ -495,7 +495,7 @@ func TestHeir(t *testing.T) {
 }
 
 func FuzzReceive(f *testing.F) {
-	h := head{flags: flagQuiet, from: 1, stream: 1, seq: 1}
+	h := head{from: 1, stream: 1, seq: 1}
 	b := make([]byte, headSize)
 	h.put(b)
 	f.Add(append(b, 3, 1, 2, 3))

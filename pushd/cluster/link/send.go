@@ -90,7 +90,7 @@ func (l *Link) next(now time.Time) (b []byte, wait time.Duration) {
 }
 
 func (l *Link) head(now time.Time, flags uint8) head {
-	h := head{flags: flags | flagQuiet | flagEnvelopes, from: l.incarnation, stamp: l.clock.at(now),
+	h := head{flags: flags, from: l.incarnation, stamp: l.clock.at(now),
 		ttl: uint32(l.c.Silence() / time.Millisecond * 2 / 3)}
 	if now.Sub(l.detour.directAt) < directFor {
 		h.flags |= flagDirect

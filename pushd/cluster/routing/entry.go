@@ -73,7 +73,6 @@ func (en *entry) publish(from Publisher, messages []Message) (taken int) {
 	limits := en.host.Limits()
 	free := min(limits.Window-en.unanswered[from.Receipt], limits.Buffer-en.buffered)
 	first, start, size := en.number, 0, 0
-	singly := from.Itemized && !en.allItemize()
 	for ; taken < len(messages) && free > 0; taken++ {
 		m := &messages[taken]
 		if to := en.routes.firstHop(m); to != en.self && to.roomAt <= first+uint64(start) { // once for each record
@@ -86,7 +85,7 @@ func (en *entry) publish(from Publisher, messages []Message) (taken int) {
 		m.number = en.number
 		free -= m.size()
 		size += m.size()
-		if size >= batchBytes || singly {
+		if size >= batchBytes {
 			en.accept(from, messages[start:taken+1], size)
 			start, size = taken+1, 0
 		}
@@ -95,11 +94,6 @@ func (en *entry) publish(from Publisher, messages []Message) (taken int) {
 		en.accept(from, messages[start:taken], size)
 	}
 	return taken
-}
-
-// allItemize is false while a reachable member runs release 0.8.0.
-func (en *entry) allItemize() bool {
-	return !slices.ContainsFunc(en.sorted, func(p *peer) bool { return p != en.self && en.live.has(p.slot) && !p.current })
 }
 
 func (en *entry) accept(from Publisher, messages []Message, size int) {

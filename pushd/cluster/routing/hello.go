@@ -2,26 +2,20 @@ package routing
 
 import (
 	"cmp"
-	"slices"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/system/build"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 )
 
 // greeting is the state of the hello records between this node and a member.
 type greeting struct {
 	greeted    bool          // its hello has arrived, and has stated its epoch: the keepers may be down
-	tooOld     bool          // its last hello was that of a release before build.Oldest
-	current    bool          // it is newer than release 0.8.0, which knows neither Batch.Itemized nor standbys
+	tooOld     error         // set if its last hello was that of a release before build.Oldest
 	unmet      bool          // it may still rely on the subscriptions of this node's previous process
 	upgradedAt time.Duration // when its successor process responded
 
 	firstHello, helloSent, helloReceived uint64 // serials
-}
-
-// AnyOlder reports whether a member runs release 0.8.0.
-func (n *Node) AnyOlder() bool {
-	return slices.ContainsFunc(n.sorted, func(p *peer) bool { return p != n.self && p.greeted && !p.current })
 }
 
 // hello is the record with which a node starts over with a member.
@@ -31,10 +25,13 @@ type hello struct {
 	epoch       string
 	outnumbered bool   // see peer
 	shared      []byte // a partition.Set
-	current     bool
+	release     string // a build.Version
 }
 
-// readHello fails for the hello of a release before build.Oldest, which is shorter.
+// helloFlags is the number of flags that are always set. Release 0.9.0 reads them by position, and ends its hello with them.
+const helloFlags = 3
+
+// readHello fails for the hello of a release before 0.9.0, which is shorter.
 func readHello(r *reader, now time.Duration) hello {
 	h := hello{serial: r.Uint(), outage: outage{failedAt: r.time(now)}}
 	r.Text() // unused
@@ -42,9 +39,13 @@ func readHello(r *reader, now time.Duration) hello {
 	h.outage.downAt = r.time(now)
 	h.outnumbered = r.Bool()
 	h.shared = r.Bytes()
-	r.Bool()
-	r.Bool()
-	h.current = r.More() && r.Bool()
+	for range helloFlags {
+		r.Bool()
+	}
+	h.release = "0.9.0"
+	if r.More() {
+		h.release = r.Text()
+	}
 	return h
 }
 
@@ -61,9 +62,10 @@ func (n *Node) greet(p *peer) {
 	w.time(p.outage.downAt, now)
 	w.bool(p.outnumbered)
 	w.bytes(n.sharing.ownBytes())
-	w.bool(true) // release 0.8.0 takes a node without these two flags for an older one
-	w.bool(true)
-	w.bool(true) // see greeting.current
+	for range helloFlags {
+		w.bool(true)
+	}
+	w.text(build.Version)
 	n.send(p, w, true)
 	n.statuses.greet(p)
 	p.outage, p.outnumbered = outage{}, false
@@ -75,8 +77,11 @@ func (n *Node) greet(p *peer) {
 func (n *Node) onHello(from *peer, r *reader) {
 	now := n.host.Now()
 	h := readHello(r, now)
-	from.tooOld = r.Failed()
-	if from.tooOld {
+	from.tooOld = build.Check("the node "+from.Name, h.release)
+	if r.Failed() {
+		from.tooOld = build.TooOld("the node " + from.Name)
+	}
+	if from.tooOld != nil {
 		n.shutOut(from)
 		return
 	}
@@ -91,7 +96,7 @@ func (n *Node) onHello(from *peer, r *reader) {
 		n.isolation.noteOutnumbered(from, h.outage)
 	}
 	n.setEpoch(from, h.epoch)
-	from.greeted, from.current = true, h.current
+	from.greeted = true
 	n.sharing.merge(h.shared)
 	n.losses.markOutdated(from, h.outage)
 	from.outdated = outage{}

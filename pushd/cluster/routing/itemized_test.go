@@ -47,7 +47,6 @@ func TestItemizedBatchCountsTheConnectionsOfEachMessage(t *testing.T) {
 	}
 	f("healthy", func(*world) {})
 	f("an owner bounces", func(w *world) { w.cut(w.nodes[1], w.nodes[2], true) })
-	f("a member runs release 0.8.0", func(w *world) { w.nodes[0].byName[w.nodes[1].name].current = false })
 }
 
 func TestItemizedBatchKeepsItsOrderWhenUsersBeginToShareAConnection(t *testing.T) {

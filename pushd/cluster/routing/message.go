@@ -96,9 +96,8 @@ const (
 	flagRerouted
 	flagEverywhere
 	flagDrained
-	flagReroutedBroadcast // release 0.8.0 sends it in place of flagRerouted
 
-	floorShift = 5 // the bits from here on are 1 + the distance from the floor to the message's number
+	floorShift = 5 // bit 4 is unused; the bits from here on are 1 + the distance from the floor to the message's number
 )
 
 // The bits of a batch's mode.
@@ -173,7 +172,7 @@ func readBatch(kind byte, r *reader) Batch {
 	size := min(r.size, batchBytes)
 	for r.More() {
 		flags := r.Uint()
-		m := Message{number: r.Uint(), To: r.name(), rerouted: flags&(flagRerouted|flagReroutedBroadcast) != 0, Everywhere: flags&flagEverywhere != 0}
+		m := Message{number: r.Uint(), To: r.name(), rerouted: flags&flagRerouted != 0, Everywhere: flags&flagEverywhere != 0}
 		if flags&flagID != 0 {
 			m.ID = r.Fixed64()
 		}
@@ -261,23 +260,13 @@ func (a *Answer) addCounts(part *Answer, which []int, n int) {
 	}
 }
 
-// itemize returns the counts of each message. If a node has not itemized its part, which happens only while it
-// returns to release 0.8.0, the messages that have reached a connection become message.Unknown.
+// itemize returns the counts of each message.
 func (a *Answer) itemize() []Counts {
-	if len(a.Results) == 1 {
+	switch {
+	case len(a.Results) == 1:
 		return []Counts{a.Counts}
+	case a.Each == nil:
+		return make([]Counts, len(a.Results))
 	}
-	var sum Counts
-	for i := range a.Each {
-		sum.Add(&a.Each[i])
-	}
-	if sum == a.Counts && a.Each != nil {
-		return a.Each
-	}
-	for i, result := range a.Results {
-		if sum != a.Counts && result&message.Routed != 0 {
-			a.Results[i] |= message.Unknown
-		}
-	}
-	return make([]Counts, len(a.Results))
+	return a.Each
 }

@@ -37,9 +37,9 @@
 package routing
 
 import (
+	"cmp"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/system/build"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/view"
 	"github.com/pushfleet/pushfleet/pushd/message"
@@ -154,14 +154,11 @@ func New(name, epoch string, seed uint64, v *view.View, host Host) *Node {
 // Receive handles a record from another node, and keeps it.
 func (n *Node) Receive(from string, record Record) error {
 	p := n.byName[from]
-	if p == nil || record.kind == 0 || p.tooOld && record.kind != kindHello {
+	if p == nil || record.kind == 0 || p.tooOld != nil && record.kind != kindHello {
 		return nil
 	}
 	err := n.handle(p, record)
-	if p.tooOld {
-		return build.TooOld("the node " + from)
-	}
-	return err
+	return cmp.Or(p.tooOld, err)
 }
 
 // Flush does the work that earlier calls have collected. Call it after each series of calls.

@@ -168,7 +168,7 @@ func (sb *standbys) choose(all bool) {
 	others := make([]bool, len(sb.sorted))
 	var usable set
 	for i, p := range sb.sorted {
-		others[i] = p != sb.self && p.greeted && p.current && sb.statuses.eligible(p)
+		others[i] = p != sb.self && p.greeted && sb.statuses.eligible(p)
 		usable.put(p.slot, others[i])
 	}
 	local := rt.residentsAmong(others)

@@ -87,8 +87,6 @@ type silentOthers struct{}
 
 func (silentOthers) Recall(replay.Request, func(*replay.Request, *replay.Snapshot)) bool { return true }
 
-func (silentOthers) ReadSums() bool { return true }
-
 func (silentOthers) Announce(_, _ []string, _ func(bool)) bool { return false }
 
 // The client may have had the message on the node that it comes from. It must get neither

@@ -157,6 +157,4 @@ type Others interface {
 	// node. confirmed is false if an owner did not reply in time. Announce does not wait, and
 	// returns false, without calling done, if the owners have confirmed already.
 	Announce(users, groups []string, done func(confirmed bool)) (waits bool)
-	// ReadSums reports whether all nodes can resume from a position with a sum, which release 0.8.0 cannot.
-	ReadSums() bool
 }

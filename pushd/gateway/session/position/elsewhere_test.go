@@ -16,8 +16,6 @@ type slowOthers chan func(sure bool)
 
 func (slowOthers) Recall(replay.Request, func(*replay.Request, *replay.Snapshot)) bool { return false }
 
-func (slowOthers) ReadSums() bool { return true }
-
 func (o slowOthers) Announce(_, _ []string, then func(bool)) bool {
 	o <- then
 	return true

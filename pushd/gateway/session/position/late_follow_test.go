@@ -16,8 +16,6 @@ func (confirmedPeers) Recall(replay.Request, func(*replay.Request, *replay.Snaps
 	return false
 }
 
-func (confirmedPeers) ReadSums() bool { return true }
-
 func (confirmedPeers) Announce(_, _ []string, _ func(bool)) bool { return false }
 
 func TestFollowerThatResumesBeforeTheStoreIsOpen(t *testing.T) {

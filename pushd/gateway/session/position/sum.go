@@ -53,8 +53,7 @@ func (g *GroupLogs) beginSum(s *Start, assigned bool) {
 	r, sum := s.request, wire.SumOf(s.position.Epoch)
 	inGroups := assigned || len(r.Subscriptions) > 0 && !choosesPositions(r)
 	wanted := inGroups || r.Proto == push.ProtoSSE || g.node.Router.Activity.EverSent(grouplog.Broadcasts)
-	readable := g.tracker.others == nil || g.tracker.others.ReadSums()
-	if r.GroupPositions != nil || s.conn.Is(conn.FlagCheckUser) || sum == 0 && !(wanted && readable) {
+	if r.GroupPositions != nil || s.conn.Is(conn.FlagCheckUser) || sum == 0 && !wanted {
 		return
 	}
 	g.login, g.loginSum = r, sum
