@@ -12,7 +12,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/config/guard"
-	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/keeper/nodes"
 	"github.com/pushfleet/pushfleet/keeper/state"
 )
@@ -93,7 +92,7 @@ func (s *Server) rollback(ctx context.Context, r *http.Request, who identity, b 
 	if b.To == nil {
 		return nil, refuse(keeperapi.CodeMalformed, "the field \"to\" is missing: specify the revision to roll back to; 0 undoes all changes")
 	}
-	b.Rollback.To, b.Knobs = *b.To, knob.DeclaredNames(b.Knobs)
+	b.Rollback.To = *b.To
 	if b.NowAll && !who.Role.Allows(keeperapi.RoleAdmin) {
 		return nil, refuse(keeperapi.CodeRole, "%s has role %s, but an emergency override (--now --all) needs admin", who.Who, who.Role)
 	}
@@ -110,7 +109,6 @@ func (s *Server) rollback(ctx context.Context, r *http.Request, who identity, b 
 }
 
 func (s *Server) freeze(ctx context.Context, r *http.Request, who identity, b *keeperapi.FreezeRequest) (any, error) {
-	b.Knob = knob.DeclaredName(b.Knob)
 	if !b.Off && b.Knob != keeperapi.AllKnobs {
 		if _, err := s.declaration(b.Knob); err != nil {
 			return nil, err

@@ -54,7 +54,6 @@ func (s *Server) declaration(name string) (*keeperapi.Decl, error) {
 func (s *Server) canonical(changes []keeperapi.Assign) ([]keeperapi.Assign, error) {
 	out := slices.Clone(changes)
 	for i := range out {
-		out[i].Knob = knob.DeclaredName(out[i].Knob)
 		a := out[i]
 		decls, err := s.declarations(a.Knob)
 		if a.Unset {

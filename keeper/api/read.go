@@ -25,7 +25,7 @@ func (s *Server) knobs(r *http.Request) (any, error) {
 }
 
 func (s *Server) knob(r *http.Request) (any, error) {
-	name := knob.DeclaredName(r.PathValue("name"))
+	name := r.PathValue("name")
 	if _, err := s.declarations(name); err != nil {
 		return nil, err
 	}
@@ -125,7 +125,7 @@ func (c *catalogue) info(name string) keeperapi.KnobInfo {
 }
 
 func (s *Server) history(r *http.Request) (any, error) {
-	h := keeperapi.History{Knob: knob.DeclaredName(r.PathValue("name"))}
+	h := keeperapi.History{Knob: r.PathValue("name")}
 	h.Changes, h.Last, h.Floor = s.cfg.State.History(h.Knob)
 	if h.Last == 0 { // never set: then it should at least exist
 		if _, err := s.declarations(h.Knob); err != nil {
@@ -137,7 +137,7 @@ func (s *Server) history(r *http.Request) (any, error) {
 }
 
 func (s *Server) explain(r *http.Request) (any, error) {
-	name, node := knob.DeclaredName(r.PathValue("name")), r.URL.Query().Get("node")
+	name, node := r.PathValue("name"), r.URL.Query().Get("node")
 	x, ok := s.cfg.State.Explain(node, name)
 	if !ok {
 		return nil, s.noNode(node)

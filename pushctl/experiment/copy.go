@@ -10,7 +10,6 @@ import (
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/pushctl/experiment/report"
 )
 
@@ -44,7 +43,7 @@ func StartKnobs(production []pushdapi.Knob, tried []Setting) (settings []Setting
 func byName(list []pushdapi.Knob) map[string]pushdapi.Knob {
 	m := map[string]pushdapi.Knob{}
 	for _, k := range list {
-		m[knob.DeclaredName(k.Name)] = k
+		m[k.Name] = k
 	}
 	return m
 }
@@ -58,7 +57,7 @@ func (k *knobs) planCopy(ctx context.Context, production []pushdapi.Knob, sameRe
 	}
 	k.production = byName(production)
 	for _, have := range own {
-		name := knob.DeclaredName(have.Name)
+		name := have.Name
 		want, known := k.production[name]
 		otherDefault := !sameRelease && want.Value == want.Default && !slices.Contains(machineDefaults(), name)
 		switch {

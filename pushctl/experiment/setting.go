@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/config/knob"
 )
 
 // Setting is a knob's name with a value that is tried.
@@ -28,7 +27,7 @@ func ParseSetting(text string) (Setting, error) {
 	if !ok || name == "" || value == "" {
 		return Setting{}, fmt.Errorf("%q is not a setting: write KNOB=VALUE, for example gc.percent=400", text)
 	}
-	return Setting{knob.DeclaredName(name), value}, nil
+	return Setting{name, value}, nil
 }
 
 // ParseSweep reads NAME=V1,V2,…, at least two values and at most SweepMax.

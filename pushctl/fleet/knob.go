@@ -11,7 +11,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 	"github.com/urfave/cli/v2"
@@ -38,9 +37,6 @@ func Knob(e *app.Env) *cli.Command {
 		},
 	}
 }
-
-// knobArg returns the first argument as the name that keepers and nodes of every version know.
-func knobArg(c *cli.Context) string { return knob.DeclaredName(c.Args().First()) }
 
 func localFlag() cli.Flag {
 	return &cli.BoolFlag{Name: "local", Usage: "bypass the keepers and use this machine's node, or the nodes given with --node"}
@@ -92,7 +88,7 @@ func localKnobs(ctx context.Context, o *app.Options, nodes []*pushdapi.Client, w
 }
 
 func localKnobGet(o *app.Options, nodes []*pushdapi.Client, c *cli.Context) error {
-	name := knobArg(c)
+	name := c.Args().First()
 	a := app.Ask(c.Context, nodes, func(ctx context.Context, c *pushdapi.Client) (*table.KnobRow, error) {
 		k, err := c.Knob(ctx, name)
 		if err != nil {

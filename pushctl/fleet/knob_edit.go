@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/internal/text/textfile"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
@@ -45,7 +44,7 @@ func knobEdit(f *app.Fleet, c *cli.Context) error {
 		return err
 	}
 	last := lastChange(ks)
-	ks = slices.DeleteFunc(ks, func(k keeperapi.KnobInfo) bool { return !strings.Contains(k.Name, knob.DeclaredName(c.Args().First())) })
+	ks = slices.DeleteFunc(ks, func(k keeperapi.KnobInfo) bool { return !strings.Contains(k.Name, c.Args().First()) })
 	if len(ks) == 0 {
 		return app.Usagef("knob edit: no knob name contains %q: see pushctl knob list", c.Args().First())
 	}

@@ -61,7 +61,7 @@ func knobExplain(f *app.Fleet, c *cli.Context) error {
 	if nodeErr != nil {
 		return err
 	}
-	rows, nodeErr := settingRows(c.Context, o, c.String("node"), knobArg(c))
+	rows, nodeErr := settingRows(c.Context, o, c.String("node"), c.Args().First())
 	if len(rows) == 0 {
 		return app.Advise(err, "  start settings    pushctl knob explain -o wide")
 	}
@@ -75,7 +75,7 @@ type explained struct {
 }
 
 func explainScopes(f *app.Fleet, c *cli.Context) error {
-	name, node := knobArg(c), c.String("node")
+	name, node := c.Args().First(), c.String("node")
 	if node == "" {
 		nodes, err := f.Nodes(c.Context, f.Read)
 		if err != nil {
@@ -112,7 +112,7 @@ func inEffect(f *app.Fleet, c *cli.Context, node, name string) *pushdapi.Setting
 }
 
 func explainSettings(o *app.Options, c *cli.Context) error {
-	name := knobArg(c)
+	name := c.Args().First()
 	rows, err := settingRows(c.Context, o, c.String("node"), name)
 	if len(rows) == 0 {
 		return cmp.Or(err, fmt.Errorf("there is no setting %.100q: see pushctl knob explain -o wide", name))

@@ -8,7 +8,6 @@ import (
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 	"github.com/urfave/cli/v2"
@@ -38,7 +37,7 @@ func knobHistory(f *app.Fleet, c *cli.Context) error {
 	}
 	var rows []table.HistoryRow
 	var floor uint64
-	if name := knobArg(c); name != "" {
+	if name := c.Args().First(); name != "" {
 		h, err := f.History(c.Context, name, f.Read)
 		if err != nil {
 			return err
@@ -121,7 +120,7 @@ func knobRollback(f *app.Fleet, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	r := keeperapi.Rollback{To: to, Knobs: knob.DeclaredNames(c.Args().Tail()), IfRev: ifRev(c), NowAll: c.Bool("now")}
+	r := keeperapi.Rollback{To: to, Knobs: c.Args().Tail(), IfRev: ifRev(c), NowAll: c.Bool("now")}
 	a, err := commitRollback(c.Context, f, r, ask)
 	return answer(f, a, err, "")
 }

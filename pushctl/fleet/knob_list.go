@@ -10,7 +10,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 	"github.com/urfave/cli/v2"
@@ -44,7 +43,7 @@ func fleetKnobList(f *app.Fleet, c *cli.Context) error {
 	}
 	word, changed := c.Args().First(), c.Bool("changed")
 	ks = slices.DeleteFunc(ks, func(k keeperapi.KnobInfo) bool {
-		return !strings.Contains(k.Name, knob.DeclaredName(word)) || changed && len(k.Values) == 0
+		return !strings.Contains(k.Name, word) || changed && len(k.Values) == 0
 	})
 	v := app.Rows(ks, func() []string { return table.FleetKnobs(ks, f.Now(), f.Wide(), f.Style) })
 	return f.Print(v)
@@ -53,7 +52,7 @@ func fleetKnobList(f *app.Fleet, c *cli.Context) error {
 func localKnobList(o *app.Options, nodes []*pushdapi.Client, c *cli.Context) error {
 	word, changed := c.Args().First(), c.Bool("changed")
 	return localKnobs(c.Context, o, nodes, func(k *pushdapi.Knob) bool {
-		return strings.Contains(k.Name, knob.DeclaredName(word)) && (!changed || k.Value != k.Default)
+		return strings.Contains(k.Name, word) && (!changed || k.Value != k.Default)
 	})
 }
 
@@ -71,7 +70,7 @@ func knobGetCommand(e *app.Env) *cli.Command {
 }
 
 func fleetKnobGet(f *app.Fleet, c *cli.Context) error {
-	k, err := f.Knob(c.Context, knobArg(c), f.Read)
+	k, err := f.Knob(c.Context, c.Args().First(), f.Read)
 	if err != nil {
 		return err
 	}

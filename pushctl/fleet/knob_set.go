@@ -12,7 +12,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
@@ -94,9 +93,6 @@ func assigned(c *cli.Context) ([]string, error) {
 	}
 	if len(args)%2 != 0 {
 		return nil, app.Usagef("%s: %s has no value: %s", app.Short(c.Command), args[len(args)-1], "give NAME VALUE pairs")
-	}
-	for i := 0; i < len(args); i += 2 {
-		args[i] = knob.DeclaredName(args[i])
 	}
 	return args, nil
 }
@@ -245,7 +241,7 @@ func knobUnsetCommand(e *app.Env) *cli.Command {
 }
 
 func knobUnset(f *app.Fleet, c *cli.Context) error {
-	names := knob.DeclaredNames(c.Args().Slice())
+	names := c.Args().Slice()
 	a, err := unset(f, c, names)
 	if err == nil && a.Error == nil && len(a.Changes) == 0 {
 		err = misnamed(f, c.Context, names)
@@ -333,7 +329,7 @@ func knobThawCommand(e *app.Env) *cli.Command {
 }
 
 func hold(f *app.Fleet, c *cli.Context, off bool) error {
-	name, why := knobArg(c), c.String("why")
+	name, why := c.Args().First(), c.String("why")
 	if !off && why == "" {
 		return app.Usagef("knob freeze: a reason is required: add --why TEXT")
 	}

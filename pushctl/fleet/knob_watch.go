@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
-	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 	"github.com/urfave/cli/v2"
@@ -31,7 +30,7 @@ func knobWatchCommand(e *app.Env) *cli.Command {
 }
 
 func knobWatch(f *app.Fleet, c *cli.Context) error {
-	w := &eventWatch{Fleet: f, names: knob.DeclaredNames(c.Args().Slice()), nodes: c.Bool("nodes"), show: f.Printer()}
+	w := &eventWatch{Fleet: f, names: c.Args().Slice(), nodes: c.Bool("nodes"), show: f.Printer()}
 	return f.Watch(c.Context, c.Uint64("from"), w.frame)
 }
 

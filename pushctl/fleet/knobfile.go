@@ -187,7 +187,10 @@ func (k knobFile) fill(s keeperapi.Scope, prefix string, in map[string]any) erro
 		if err != nil {
 			return fmt.Errorf("%s in [%s]: %w", name, s, err)
 		}
-		name = knob.DeclaredName(name)
+		name = knob.UpgradeName(name)
+		if name == "" {
+			continue
+		}
 		if _, twice := k[s][name]; twice {
 			return fmt.Errorf("%s occurs twice in [%s]: remove one", name, s)
 		}

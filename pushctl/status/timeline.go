@@ -8,7 +8,6 @@ import (
 
 	"github.com/urfave/cli/v2"
 
-	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/internal/diagnosis/timeline"
 	"github.com/pushfleet/pushfleet/internal/text/quantity"
 	"github.com/pushfleet/pushfleet/pushctl/app"
@@ -134,7 +133,7 @@ func parseFilter(c *cli.Context, now time.Time) (f filter, err error) {
 func (f *filter) matches(e *timeline.Entry) bool {
 	return !e.At.Before(f.since) && (f.until.IsZero() || !e.At.After(f.until)) &&
 		(len(f.kinds) == 0 || slices.Contains(f.kinds, e.Kind)) &&
-		(f.about == "" || slices.Contains(e.Sources, f.about) || mentions(e.Text+" "+e.Detail, knob.DeclaredName(f.about))) &&
+		(f.about == "" || slices.Contains(e.Sources, f.about) || mentions(e.Text+" "+e.Detail, f.about)) &&
 		(f.by == "" || e.By == f.by || mentions(e.By, f.by))
 }
 

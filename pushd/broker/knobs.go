@@ -44,7 +44,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 			Help: `How long a publish request waits for the delivery result from every target connection. A request can override this time with the "wait" query parameter.`},
 			2*time.Second, 0, WaitMax),
 		InboxWait: r.Duration(knob.Spec{Name: "publish.inbox_wait", Risk: knob.Low,
-			Help: `How long a publisher waits when an event loop's queue is full. After this time, the publisher's messages are dropped with the reason "inbox_full". The name "publish.queue_wait" is also accepted.`},
+			Help: `How long a publisher waits when an event loop's queue is full. After this time, the publisher's messages are dropped with the reason "inbox_full".`},
 			time.Second, 0, WaitMax),
 		DedupWindow: r.Duration(knob.Spec{Name: "dedup.window", Risk: knob.Low,
 			Help: `How long a message ID is remembered per user or group. A message that repeats a remembered ID is dropped with the reason "duplicate". A value of 0 turns deduplication off.`},

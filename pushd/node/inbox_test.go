@@ -156,7 +156,7 @@ func TestSlowClientsGetWhatIsStored(t *testing.T) {
 	t.Parallel()
 	n := testnode.Start(t, func(c *testnode.Config) {
 		withInbox(c)
-		c.Knobs["inbox.messages_max"], c.Knobs["queue.messages_max"], c.Knobs["queue.stored.policy"] = "1000", "20", "disconnect"
+		c.Knobs["inbox.messages_max"], c.Knobs["queue.messages_max"] = "1000", "20"
 	})
 	c := read(t, n, "user=u&resume=1", 4<<10)
 	const all, each = 300, 16 << 10

@@ -37,7 +37,7 @@ type domainGroup struct {
 	keeperapi.Issuer
 }
 
-// acmeDocument has the first issuer at the top, where release 0.4.0 reads it.
+// acmeDocument is the documented form of the item: the first issuer at the top, and the others in a list.
 type acmeDocument struct {
 	domainGroup
 	Issuers []domainGroup `toml:"issuers,omitempty"`
@@ -91,7 +91,7 @@ func CheckDomainNames(names []string) error {
 	}
 	for i, name := range names {
 		ascii := hostname.ToASCII(name)
-		if ascii != name && domainForm.MatchString(ascii) { // keepers of earlier releases read only ASCII
+		if ascii != name && domainForm.MatchString(ascii) {
 			return fmt.Errorf("domain %d is an international name: write it as %s", i+1, ascii)
 		}
 		if len(name) > 253 || !domainForm.MatchString(name) || slices.Contains(names[:i], name) {
@@ -136,8 +136,7 @@ func (all Domains) Find(name string) *Domain {
 	return &all[i]
 }
 
-// TOML returns the document, or nil without domains. Release 0.4.0 can read it if there is one issuer, without
-// external account binding.
+// TOML returns the document, or nil without domains.
 func (all Domains) TOML() []byte {
 	var groups []domainGroup
 	for _, d := range all {

@@ -23,7 +23,7 @@ func CheckNewValue(knob, text string, known []string) error {
 	for _, item := range textlist.Split(spacedEquals.ReplaceAllString(text, "=")) {
 		name, _, assigns := strings.Cut(item, "=")
 		name = name[strings.LastIndexByte(name, ';')+1:]
-		resembles := func(other string) bool { return distance(DeclaredName(name), other) <= 2 }
+		resembles := func(other string) bool { return distance(name, other) <= 2 }
 		if assigns && slices.ContainsFunc(known, resembles) {
 			return invalid("contains the knob " + name + ": set each knob separately, or separate knobs with semicolons in a variable")
 		}

@@ -165,7 +165,11 @@ func (p *Pairs[C]) key(name string) string {
 }
 
 func (l *loader[C]) pair(name, text, source string) {
-	name = l.Pairs.key(name)
+	key := l.Pairs.key(name)
+	if key == "" && name != "" {
+		return
+	}
+	name = key
 	l.Pairs.Map(&l.cfg)[name] = text
 	l.sources[l.Pairs.Table+"."+name] = source
 	l.trace(l.Pairs.Table+"."+name, []string{text}, source)

@@ -77,7 +77,7 @@ type Pairs[C any] struct {
 	Flag  string                     // "knob"
 	Table string                     // "knobs"
 	Map   func(*C) map[string]string // made by Default
-	Key   func(name string) string   // maps the aliases of a name to one key; nil if there are none
+	Key   func(name string) string   // maps a former name to today's, or to "" to ignore it; may be nil
 }
 
 // World is what the command line needs of the outside.

@@ -34,7 +34,7 @@ func (a *API) settings(*http.Request, url.Values) (any, error) {
 }
 
 func (a *API) knob(r *http.Request, _ url.Values) (any, error) {
-	s, err := a.c.Knobs.Get(knob.DeclaredName(r.PathValue("name")))
+	s, err := a.c.Knobs.Get(r.PathValue("name"))
 	if err != nil {
 		return nil, knobError(err)
 	}
@@ -52,7 +52,7 @@ func (a *API) setKnob(r *http.Request, _ url.Values) (any, error) {
 	if len(s.Why) > WhyMax {
 		return nil, badBody(`field "why" is longer than %d bytes; shorten it`, WhyMax)
 	}
-	name := knob.DeclaredName(r.PathValue("name"))
+	name := r.PathValue("name")
 	if configitem.IsKnob(name) {
 		return nil, badBody("%s is set through the keepers: use pushctl config set", name)
 	}

@@ -176,7 +176,7 @@ func program() *settings.Program[Config] {
 		Sources: func(c *Config) settings.Sources { return c.Sources },
 		Unknown: func(c *Config) *[]string { return &c.UnknownVariables },
 		Keys:    keys(),
-		Pairs:   &settings.Pairs[Config]{Flag: "knob", Table: "knobs", Key: knob.DeclaredName, Map: func(c *Config) map[string]string { return c.Knobs }},
+		Pairs:   &settings.Pairs[Config]{Flag: "knob", Table: "knobs", Key: knob.UpgradeName, Map: func(c *Config) map[string]string { return c.Knobs }},
 		Check:   (*Config).Check,
 		// Upgrades and the builds that inject faults use these.
 		OtherVariables: []string{"PUSHD_HANDOVER", "PUSHD_SUPERVISOR", "PUSHD_PLANT", "PUSHD_PLANT_DEATH"},

@@ -10,11 +10,11 @@ import (
 
 // Knobs are the bounds of queues and what happens at them.
 type Knobs struct {
-	MessagesMax *knob.Int   // per connection
-	BytesMax    *knob.Int   // per connection, sum of message bytes
-	Soft        *knob.Float // percent of a bound at which a connection counts as over soft
-	Policy      [push.ClassCount]*knob.Enum
-	Apps        apps.Set // each may have a lower BytesMax
+	MessagesMax *knob.Int                    // per connection
+	BytesMax    *knob.Int                    // per connection, sum of message bytes
+	Soft        *knob.Float                  // percent of a bound at which a connection counts as over soft
+	Policy      [push.ClassStored]*knob.Enum // of the classes before ClassStored
+	Apps        apps.Set                     // each may have a lower BytesMax
 }
 
 // NewKnobs declares them.
@@ -33,7 +33,6 @@ func NewKnobs(r *knob.Registry) Knobs {
 	}
 	k.Policy[push.ClassNormal] = policy(push.ClassNormal, push.PolicyDropOldest)
 	k.Policy[push.ClassVolatile] = policy(push.ClassVolatile, push.PolicyCoalesce)
-	k.Policy[push.ClassStored] = policy(push.ClassStored, push.PolicyDisconnect)
 	return k
 }
 

@@ -70,7 +70,8 @@ func (m *machine) reknob(rt *rapid.T) {
 	m.maxB = rapid.Uint32Range(1<<10, 3<<10).Draw(rt, "bytes_max")
 	m.knob("queue.messages_max", fmt.Sprint(m.max))
 	m.knob("queue.bytes_max", fmt.Sprint(m.maxB))
-	for c := range push.ClassCount {
+	m.policy[push.ClassStored] = push.PolicyDropNewest
+	for c := range push.ClassStored {
 		m.policy[c] = push.Policy(rapid.IntRange(0, int(push.PolicyCount)-1).Draw(rt, "policy"))
 		m.bench.policy(c, m.policy[c])
 	}

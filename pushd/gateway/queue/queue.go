@@ -153,6 +153,9 @@ func (s *Set) mustYield(q *Q) bool {
 }
 
 func (s *Set) policy(m *slab.Meta) push.Policy {
+	if m.Class == push.ClassStored { // the store still has the message
+		return push.PolicyDropNewest
+	}
 	return push.Policy(s.Knobs.Policy[m.Class].Get())
 }
 

@@ -17,7 +17,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 			Help: "Maximum number of new connections that are accepted per second. Additional connections wait in the kernel's accept queue. A value of 0 means no limit."},
 			0, 0, 1_000_000),
 		InboxMax: r.Int(knob.Spec{Name: "inbox.items_max", Unit: "items", Risk: knob.Medium,
-			Help: `Maximum number of deliveries queued for one event loop. Further deliveries are dropped with the reason "inbox_full". The name "loop.queue_items_max" is also accepted.`},
+			Help: `Maximum number of deliveries queued for one event loop. Further deliveries are dropped with the reason "inbox_full".`},
 			1<<18, 1<<10, 1<<24),
 		UnsentMax: r.Bytes(knob.Spec{Name: "socket.unsent_bytes_max", Risk: knob.Medium, Acts: knob.NewConns,
 			Help: "Maximum number of unsent bytes in a socket's kernel buffer (TCP_NOTSENT_LOWAT). Once a message is in that buffer, the node can no longer measure its delay or drop it. This setting does not limit throughput."},

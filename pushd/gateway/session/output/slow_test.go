@@ -45,8 +45,8 @@ func TestQueueBoundsAndPoliciesAreTurned(t *testing.T) {
 	f(push.ClassNormal, "queue.messages_max", "4", "coalesce", push.DropCoalesced, 5, true)
 	f(push.ClassNormal, "queue.bytes_max", "64KiB", "drop-oldest", push.DropOverflow, 3, true)
 	f(push.ClassVolatile, "queue.messages_max", "4", "drop-newest", push.DropOverflow, 2, false)
-	f(push.ClassStored, "queue.messages_max", "4", "drop-oldest", push.DropOverflow, 2, true)
-	f(push.ClassStored, "queue.messages_max", "4", "disconnect", push.DropDisconnect, 1, false)
+	f(push.ClassVolatile, "queue.messages_max", "4", "drop-oldest", push.DropOverflow, 2, true)
+	f(push.ClassVolatile, "queue.messages_max", "4", "disconnect", push.DropDisconnect, 1, false)
 }
 
 func TestSlowReaderGetsNewestAndIsToldOfTheGap(t *testing.T) {

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-func TestBothNamesOfAKnobAreOneSetting(t *testing.T) {
+func TestConfigurationWithFormerKnobsLoads(t *testing.T) {
 	load := func(file, env, args string) (Config, error) {
 		return place{env: map[string]string{"HOME": "/h", "PUSHD_KNOB": env}, files: map[string]string{FileDefault: "[knobs]\n" + file}}.load(args)
 	}
@@ -17,6 +17,7 @@ func TestBothNamesOfAKnobAreOneSetting(t *testing.T) {
 		}
 	}
 	f("loop.queue_items_max = 1", "", "", "1")
+	f("inbox.items_max = 1\nfleet.names_max = 2048\nqueue.stored.policy = 'coalesce'", "fleet.names_max=4096", "--knob queue.stored.policy=coalesce", "1")
 	f("loop.queue_items_max = 1", "inbox.items_max=2", "", "2")
 	f("inbox.items_max = 1", "loop.queue_items_max=2", "", "2")
 	f("inbox.items_max = 1", "", "--knob loop.queue_items_max=3", "3")
