@@ -85,12 +85,6 @@ func (p *Publisher) apply(a lineResult, m *message, mayLeave bool) error {
 	case a.Isolated && mayLeave:
 		return errors.New("the node does not reach the rest of the fleet")
 	}
-	// A duplicate says nothing about the first message with its ID.
-	r.NotStored = m.store && r.Stored == 0 && r.Dropped["duplicate"] == 0
-	if r.NotStored { // a node of release 0.8.0 sends the message without storing it
-		p.settle(m, r, &Error{"no_inbox", "the message was not stored, because the fleet has no message store: start a node with --inbox 1"})
-		return nil
-	}
 	p.settle(m, r, nil)
 	return nil
 }

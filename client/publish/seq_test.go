@@ -51,8 +51,6 @@ func TestMessageThatWasNotStoredIsAnError(t *testing.T) {
 			t.Errorf("%s, %s: %+v, %v", class, response, r, err)
 		}
 	}
-	f("stored", `"delivered":1`, true)
-	f("stored", `"absent":1`, true)
 	f("stored", `"code":"no_inbox","error":"no store"`, true)
 	f("stored", `"stored":1,"seq":7`, false)
 	f("stored", `"dropped":{"duplicate":1}`, false)

@@ -5,7 +5,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
-	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
@@ -16,7 +15,7 @@ const Version = 9
 
 // VersionBase is the version of each command that uses nothing newer. Every supported release reads it. A log can
 // still have commands of all earlier versions.
-const VersionBase = 8
+const VersionBase = 9
 
 // FirstRelease returns the first release that reads a version, from 1 to Version.
 func FirstRelease(version int) string {
@@ -133,17 +132,8 @@ type Command struct {
 // Needs returns the version that a keeper must support to read the command. A new operation or field gets its case
 // here, with Version raised.
 func (c *Command) Needs() int {
-	switch b := c.Body.(type) {
-	case Restoration:
+	if b, ok := c.Body.(Restoration); ok {
 		return max(VersionBase, b.Version)
-	case keeperapi.Founding:
-		if b.Settings.Drill {
-			return 9
-		}
-	case keeperapi.TokenSet:
-		if slices.Contains(b.Only, keeperapi.CallDelete) {
-			return 9
-		}
 	}
 	return VersionBase
 }

@@ -12,7 +12,7 @@ import (
 const rosterItem = "host-roster"
 
 // Roster records the states of the hosts, beyond Host.Keeper and Host.Gateway. Like the record of the stores, it travels
-// as a document, because release 0.8.0 has no other command for it.
+// as a document, because release 0.9.0 has no other command for it.
 // It knows hosts by the hashes of their tokens, because names are reused.
 type Roster struct {
 	Members       []string       `json:"members,omitempty"` // those without a keeper

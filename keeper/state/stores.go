@@ -8,7 +8,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
-// The record of the stores travels as a document to which no knob refers, because release 0.8.0 has no other command
+// The record of the stores travels as a document to which no knob refers, because release 0.9.0 has no other command
 // for it.
 
 // RecordStores returns the command that replaces the record of the stores.

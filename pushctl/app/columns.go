@@ -22,13 +22,21 @@ func listedColumns(row any) []string {
 	return nil
 }
 
-// sortColumns puts the listed columns first, so that a new field never moves a column that a script may read.
-func sortColumns(columns, listed []string) {
+// arrangeColumns puts the listed columns first, so that a new or removed field never moves a column that a script may read.
+func arrangeColumns(columns, listed []string) []string {
+	listed = slices.Clone(listed)
+	for i, column := range listed {
+		listed[i] = strings.Trim(column, "()")
+		if listed[i] != column {
+			columns = append(columns, listed[i])
+		}
+	}
 	positions := map[string]int{}
 	for _, column := range columns {
 		positions[column] = positionOf(column, listed)
 	}
 	slices.SortStableFunc(columns, func(a, b string) int { return cmp.Compare(positions[a], positions[b]) })
+	return columns
 }
 
 // positionOf returns the index of a column or of the map that it comes from, and len(listed) if there is neither.

@@ -37,7 +37,7 @@ func (c *csvWriter) write(rows []any) error {
 				keys = append(keys, k)
 			}
 		}
-		sortColumns(keys, listedColumns(rows[0]))
+		keys = arrangeColumns(keys, listedColumns(rows[0]))
 		c.head = keys
 		if err := WriteCSVRow(c.w, keys); err != nil {
 			return err

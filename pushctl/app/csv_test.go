@@ -13,12 +13,13 @@ func TestNewCSVColumnsGoAtTheEnd(t *testing.T) {
 	f := func(declared, listed, want string) {
 		t.Helper()
 		columns := strings.Fields(declared)
-		sortColumns(columns, strings.Fields(listed))
+		columns = arrangeColumns(columns, strings.Fields(listed))
 		if got := strings.Join(columns, " "); got != want {
 			t.Errorf("%s in the order %s: got %s, want %s", declared, listed, got, want)
 		}
 	}
 	f("b a", "", "b a")
+	f("state node", "node (gone) state", "node gone state")
 	f("node queue.peak queue.length state", "node queue.length state", "node queue.length state queue.peak")
 	f("by.a by.new.x by.z state", "by state by.new", "by.a by.z state by.new.x")
 }

@@ -52,7 +52,7 @@ var causes = map[string]struct {
 	"resume_elsewhere":   {advice: "Each node resumes its own clients, but not through this address. See pushctl status, and check that the proxy forwards the whole query."},
 	"foreign_node":       {advice: "Every node has the check's token, but only some servers behind this address accept it. Look for a node of another fleet in the load balancer's pool."},
 	"partition":          {advice: "Some nodes cannot reach each other, so messages miss the clients of other nodes. See pushctl status."},
-	"credential":         {"The check's token was refused. Check all nodes, upgrade old ones, and forward the Authorization header.", true},
+	"credential":         {"The check's token was refused. Check all nodes, and forward the Authorization header.", true},
 	"client_certificate": {"The listener requires a client certificate, which the check does not have.", true},
 	"draining":           {"The node is draining. Check again after pushctl undrain.", true},
 	"not_allowed":        {"The test message needs a token that may publish to all users, and a size limit above 60 KB.", true},

@@ -159,16 +159,7 @@ func publish(e *app.Env, c *cli.Context, s pushdapi.Send, data string,
 		}
 	}
 	v := app.One(sum, func() []string { return []string{table.Result(sum)} })
-	return cmp.Or(o.Print(v), a.Err(), checkStored(&s, sum))
-}
-
-// checkStored returns an error unless a stored message has reached the store for all its targets. A node of release
-// 0.8.0 reports such a failure only in its counts.
-func checkStored(s *pushdapi.Send, r *pushdapi.Result) error {
-	if s.Class != push.ClassStored.String() || r.Stored+r.Dropped[push.DropDuplicate.String()] >= uint64(max(1, len(s.Users))) {
-		return nil
-	}
-	return errors.New("the message was not stored for every recipient: check pushctl store, and send the message again with the same --id")
+	return cmp.Or(o.Print(v), a.Err())
 }
 
 // readData turns the DATA argument into JSON: literal, @FILE or - for in.

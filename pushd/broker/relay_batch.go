@@ -39,10 +39,6 @@ func (b *relayBatch) add(body []byte, from routing.Source) message.Outcome {
 	if s.User.Given() {
 		user = &s.User
 	}
-	if stores(s) && (user != nil || s.Group.Given()) && b.p.HasStore() { // an entry node of release 0.8.0 has not found the store
-		b.store(s, user)
-		return message.Routed
-	}
 	msg, dropped := b.encode(s, user, age)
 	if dropped == push.DropMemory && user == nil { // the other gateways have logged it
 		b.p.Router.Logs.Of(s.Group.Val).Interrupt()

@@ -63,7 +63,6 @@ func (n *Node) sample(ctx context.Context, s *figures.Sample) {
 	}
 	addStore(ctx, s)
 	tee := n.shared.Meters.Tap.Status()
-	tee.MirrorsFollows = true
 	s.Events = n.events.Figures("")
 	for _, a := range n.shared.Apps.All() {
 		f := a.Figures(reactor.MS(n.shared.Clock.Now()))

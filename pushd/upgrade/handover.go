@@ -179,7 +179,6 @@ func (s *successor) close() {
 
 // introduce sends the successor the settings and sockets that it must adopt.
 func (s *successor) introduce(in handover.Intro) (err error) {
-	in.MarksStaying = true // see frozen.hold
 	in.Sockets, err = s.Private.Export()
 	for _, socket := range in.Sockets {
 		defer unix.Close(socket.FD)

@@ -9,26 +9,6 @@ import (
 )
 
 // Append adds the fields to e.
-func (r *readyRecord) Append(e *handover.Enc) {
-	e.Uint(1, uint64(r.format))
-}
-
-// Decode sets the fields that a record has, and appends to slices. Byte slices refer to the record.
-// After handover.ErrUnknown, all known fields are set.
-func (r *readyRecord) Decode(record []byte) (err error) {
-	f := handover.Read(record)
-	for f.Next() {
-		switch f.Num {
-		case 1:
-			r.format = int(f.Uint)
-		default:
-			err = cmp.Or(err, f.Unknown())
-		}
-	}
-	return cmp.Or(f.Err, err)
-}
-
-// Append adds the fields to e.
 func (r *knobRecord) Append(e *handover.Enc) {
 	e.Text(1, r.name)
 	e.Text(2, r.value)

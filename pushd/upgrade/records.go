@@ -1,12 +1,5 @@
 package upgrade
 
-// readyRecord is a KindReady record.
-//
-//handover:record
-type readyRecord struct {
-	format int `handover:"1"` // that the successor reads; release 0.8.0 waits for it
-}
-
 // knobRecord is a KindKnob record.
 //
 //handover:record

@@ -64,8 +64,7 @@ func (p *Predecessor) TakeOver(c Config, steps Steps) (err error) {
 			return err
 		}
 	}
-	reads := handover.Encode(&readyRecord{format: handover.Format})
-	if err := p.talk.Say(handover.KindReady, reads); err != nil {
+	if err := p.talk.Say(handover.KindReady, nil); err != nil {
 		return err
 	}
 	passes("new-ready")

@@ -34,6 +34,4 @@ type Tap struct {
 	EndedAt     time.Time         `json:"ended_at,omitzero"`    // of the last tee
 	EndReason   string            `json:"end_reason,omitempty"` // one word
 	EndDetail   string            `json:"end_detail,omitempty"` // a sentence
-	// MirrorsFollows is always set in Stats, because the pushctl of release 0.8.0 reads it.
-	MirrorsFollows bool `json:"mirrors_follows,omitempty"`
 }

@@ -37,6 +37,7 @@ func csvHeaders(t *testing.T, programs string) map[string]columns {
 		nodes, _ := r.Ctl(programs, "nodes", "-o", "json")
 		return strings.Contains(recorded, "delivered") && strings.Contains(nodes, "gw-1")
 	})
+	r.Eventually("the node has assessed the impact", func() bool { return strings.Contains(r.Get("/v1/stats"), `"reported":{`) })
 	r.Call("POST", "/v1/jobs", `{"users":["ann"],"data":1,"rate":1}`)
 	r.pushctl(strings.Fields("knob set queue.messages_max 512 --plan all --soak 0s"))
 	r.pushctl(strings.Fields("knob freeze conns.max --why test"))

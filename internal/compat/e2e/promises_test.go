@@ -161,7 +161,7 @@ func connectClients(n *testprogram.Node) {
 		}
 		isLate := strings.Contains(conn, `"kind":"late"`) && strings.Contains(conn, `"unacked_bytes"`)
 		isCounted := strings.Contains(stats, `"unacked_bytes"`) && regexp.MustCompile(`"users":\d+,"unserved"`).MatchString(stats)
-		return isLate && isCounted && strings.Contains(stats, `"verified"`)
+		return isLate && isCounted && strings.Contains(stats, `"verified"`) && strings.Contains(stats, `"reported":{`)
 	})
 }
 

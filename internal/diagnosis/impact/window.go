@@ -175,11 +175,6 @@ func (w *window) at(k key) *series {
 
 func (w *window) add(node string, one *pushdapi.Series) {
 	k := one.SeriesKey
-	// A node that does not answer may have had no recipient. Real losses show as the clients' gaps. Only nodes of 0.8.0
-	// report this series.
-	if k.Kind == kindLost && k.Reason == "unreachable" {
-		return
-	}
 	sum := w.at(k)
 	before := sum.counts.last(recentSteps).sum()
 	for age := 1; age <= min(windowSteps, len(one.Counts)); age++ {

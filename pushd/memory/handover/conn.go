@@ -32,14 +32,12 @@ type Conn struct {
 	Users   []string `handover:"27"`   // the first login first
 	Groups  []string `handover:"28"`   // likewise
 	Binds   *string  `handover:"29"`   // groups that its token lets it join, one a line; nil: the token does not say
-	Logins  []string `handover:"30"`   // not used; release 0.8.0 repeats the first grant here
-	AnyUser bool     `handover:"31"`   // likewise
 	SID     uint64   `handover:"74"`   // the push.Login of its token
-	Issued  int64    `handover:"80"`   // of its token, in µs since 1970; release 0.8.0 sends none
-	Key     uint64   `handover:"81"`   // that has signed its token; likewise
+	Issued  int64    `handover:"80"`   // of its token, in µs since 1970
+	Key     uint64   `handover:"81"`   // that has signed its token
 	Origins []byte   `handover:"50"`   // why it is in each of Groups: 1 token, 2 client, 4 back end, 8 pass
 	Seats   []byte   `handover:"60"`   // its passes and member lists, as a record of package rooms
-	Grants  []Grant  `handover:"51"`   // by token, unless it has one token and one user; they replace Binds, Logins, AnyUser and SID
+	Grants  []Grant  `handover:"51"`   // by token, unless it has one token and one user; they replace Binds and SID
 
 	HeadLen   uint32    `handover:"40"` // the length of a partly written frame, which another build may write differently
 	DropWhy   string    `handover:"36,omitempty"`
@@ -105,7 +103,7 @@ type Queued struct {
 
 // Read is Decode for a Conn that is reused. It keeps the memory of the slices.
 func (c *Conn) Read(record []byte) error {
-	*c = Conn{Users: c.Users[:0], Groups: c.Groups[:0], Logins: c.Logins[:0], Queue: c.Queue[:0], Decoder: c.Decoder[:0], Windows: c.Windows[:0], Mail: c.Mail[:0]}
+	*c = Conn{Users: c.Users[:0], Groups: c.Groups[:0], Queue: c.Queue[:0], Decoder: c.Decoder[:0], Windows: c.Windows[:0], Mail: c.Mail[:0]}
 	return c.Decode(record)
 }
 

@@ -74,10 +74,6 @@ func (r *Conn) Append(e *Enc) {
 	if r.Binds != nil {
 		e.Text(29, *r.Binds)
 	}
-	for i := range r.Logins {
-		e.Text(30, r.Logins[i])
-	}
-	e.Bool(31, r.AnyUser)
 	e.Uint(74, uint64(r.SID))
 	e.Int(80, int64(r.Issued))
 	e.Uint(81, uint64(r.Key))
@@ -199,10 +195,6 @@ func (r *Conn) Decode(record []byte) (err error) {
 			r.Groups = append(r.Groups, f.Text())
 		case 29:
 			r.Binds = new(f.Text())
-		case 30:
-			r.Logins = append(r.Logins, f.Text())
-		case 31:
-			r.AnyUser = f.Uint != 0
 		case 74:
 			r.SID = uint64(f.Uint)
 		case 80:
@@ -410,7 +402,6 @@ func (r *Intro) Append(e *Enc) {
 		r.TLS[i].Append(&nested)
 		e.Bytes(9, nested)
 	}
-	e.Bool(10, r.MarksStaying)
 }
 
 // Decode sets the fields that a record has, and appends to slices. Byte slices refer to the record.
@@ -440,8 +431,6 @@ func (r *Intro) Decode(record []byte) (err error) {
 		case 9:
 			r.TLS = append(r.TLS, TLS{})
 			err = cmp.Or(err, r.TLS[len(r.TLS)-1].Decode(f.Raw))
-		case 10:
-			r.MarksStaying = f.Uint != 0
 		default:
 			err = cmp.Or(err, f.Unknown())
 		}

@@ -24,7 +24,7 @@ func full() *Conn {
 			QueueSeq: 20, QueueSent: 12, QueueAccounted: 20, QueueHeadOff: 9, QueueSealed: 1},
 		Peer: []byte{192, 0, 2, 1}, Asked: 89_000, BytesOut: 1 << 33, Drops: 4, RTT: 1500,
 		In: []byte("\x81"), Message: []byte(`{"type":`), Control: []byte("rest"), Decoder: []uint64{5, 100, 0xdeadbeef, 5, 0xc3},
-		Users: []string{"ann", "bob"}, Groups: []string{"all"}, Binds: new("shop:*\nnews"), Logins: []string{"eve"}, AnyUser: true,
+		Users: []string{"ann", "bob"}, Groups: []string{"all"}, Binds: new("shop:*\nnews"),
 		HeadLen: 140, TLS: []byte("keys"), DropWhy: "overflow",
 		Queue:   []Queued{{Msg: 64, Seq: 13, Pos: 53, At: 88_000}, {Msg: 128, Seq: 20, Pos: 55, At: 89_500}},
 		Windows: []float32{1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15}, WindowsAt: 89_999}

@@ -17,8 +17,6 @@ type Intro struct {
 	Listeners []Listener `handover:"7"` // of clients
 	Sockets   []Socket   `handover:"8"` // of the private side
 	TLS       []TLS      `handover:"9"`
-	// MarksStaying is always set. Release 0.8.0 takes a predecessor without it for an older one.
-	MarksStaying bool `handover:"10"`
 }
 
 // TLS describes the certificates in use for one purpose, which a successor must not replace with worse ones.

@@ -11,16 +11,11 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
-const (
-	// subjectCleaned carries a readcopy.Cleaned to all store nodes after each pass.
-	subjectCleaned = "push.k1.cleaned"
-	// A node responds on this prefix and its name, because release 0.8.0 takes a silent node for one that cannot
-	// skip surplus messages, and then hands inbox.messages_max back to the NATS server.
-	appliesPrefix = "push.k1.node."
-)
+// subjectCleaned carries a readcopy.Cleaned to all store nodes after each pass.
+const subjectCleaned = "push.k1.cleaned"
 
-// Serve listens to the other nodes until ctx is done. node is the name of this node.
-func (c *Cleaner) Serve(ctx context.Context, node string) error {
+// Serve listens to the other nodes until ctx is done.
+func (c *Cleaner) Serve(ctx context.Context) error {
 	if c.client.External {
 		return nil
 	}
@@ -34,12 +29,6 @@ func (c *Cleaner) Serve(ctx context.Context, node string) error {
 		return err
 	}
 	context.AfterFunc(ctx, passes.Close)
-	subject := string(streams.AppendName([]byte(appliesPrefix), []byte(node)))
-	applies, err := c.client.Subscribe(subject, func(m *nats.Msg) { _ = m.Respond(nil) }) // the other node asks again
-	if err != nil {
-		return err
-	}
-	context.AfterFunc(ctx, applies.Close)
 	return nil
 }
 

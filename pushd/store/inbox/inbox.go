@@ -178,8 +178,8 @@ func assemble(c Config, gateway bool) (*Inbox, error) {
 func (b *Inbox) Start() error {
 	ctx, stop := context.WithCancel(context.Background())
 	b.stop = stop
-	err := errors.Join(b.Cleaner.Serve(ctx, b.config.Node), // before the feed, whose responses make release 0.8.0 look for the cleaner
-		b.Writer.Start(ctx, &b.tasks), b.Feed.Start(ctx, &b.tasks), b.Backlog.ServeDigest(ctx, b.config.Node), b.Copy.Serve(ctx, b.config.Node))
+	err := errors.Join(b.Cleaner.Serve(ctx), b.Writer.Start(ctx, &b.tasks), b.Feed.Start(ctx, &b.tasks),
+		b.Backlog.ServeDigest(ctx, b.config.Node), b.Copy.Serve(ctx, b.config.Node))
 	if err != nil {
 		b.Close()
 		return fmt.Errorf("inbox: %w", err)

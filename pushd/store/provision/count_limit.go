@@ -24,8 +24,6 @@ const (
 	beforeFormat = "%d up to %d"
 	// backstop is above every value of inbox.messages_max.
 	backstop = 200_000
-	// forever in streams.MetaBefore makes earlier releases report a gap for every backlog above the limit.
-	forever = 1 << 63
 	// blockPositionsMax is more than a block of the log holds. After a crash, the server can bring back the messages that
 	// it has deleted from the front of its first block, so their limits must be kept.
 	blockPositionsMax = 1 << 20
@@ -129,9 +127,7 @@ func (l CountLimit) appliedTo(c jetstream.StreamConfig) jetstream.StreamConfig {
 		text, _ := json.Marshal(l) // only numbers and a time
 		c.MaxMsgsPerSubject = backstop
 		c.Metadata = streams.WithEntry(c.Metadata, streams.MetaCount, string(text))
-		l.Upto = forever
-	}
-	if l.Upto > 0 {
+	} else if l.Upto > 0 {
 		c.Metadata = streams.WithEntry(c.Metadata, streams.MetaBefore, fmt.Sprintf(beforeFormat, min(l.Before, l.Current), l.Upto))
 	}
 	return c

@@ -14,7 +14,7 @@ import (
 	"time"
 )
 
-// The keys of the metadata, with their formats. Release 0.5.0 reads and writes all but the last.
+// The keys of the metadata, with their formats. A loss from release 0.5.0 lacks the last key.
 const (
 	keyLost       = "pushfleet.damaged"
 	lostFormat    = "before %d finding %x"

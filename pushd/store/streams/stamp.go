@@ -4,7 +4,6 @@ import "encoding/binary"
 
 // A stored payload may end with store.Write.Stamp, as one space (0) or tab (1) per bit, lowest bit
 // first. A NATS header would make the server and its client parse headers for every message.
-// Release 0.2.0 does not remove the stamp, and so sends its clients JSON with trailing white space.
 const stampLen = 64
 
 const (
