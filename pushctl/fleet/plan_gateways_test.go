@@ -102,9 +102,9 @@ func TestPlanFailsWhileNodesStayOnTheOldRelease(t *testing.T) {
 	}
 	nothing := func(*scalingFleet) {}
 	check("a m1 m2", nothing, "<nil>")
-	check("m1 m2", nothing, "0.9.0 on a;")
-	check("a m1", nothing, "0.9.0 on m2;")
-	check("a m1 m2", func(f *scalingFleet) { f.start("b") }, "0.9.0 on b;")
+	check("m1 m2", nothing, "0.9.0 on a)")
+	check("a m1", nothing, "0.9.0 on m2)")
+	check("a m1 m2", func(f *scalingFleet) { f.start("b") }, "0.9.0 on b)")
 	check("m1 m2", func(f *scalingFleet) { f.stop("a") }, "<nil>")
 	check("m1 m2", func(f *scalingFleet) { f.gateways = nil }, "do not list the gateways")
 }
