@@ -108,12 +108,15 @@ func testClient(t *testing.T, command ...string) {
 		p.store("renewed", `{"text":"renewed"}`)
 		p.await("message renewed")
 	})
-	f("refusal", func(p *phone) {
-		p.start(-time.Hour) // an expired token is no refusal
-		p.await("offline")
+	f("key change", func(p *phone) {
+		secret := p.secret
 		p.secret = newSecret()
+		p.start(time.Hour)
+		p.await("offline")
+		p.secret = secret
 		p.issueToken(time.Hour)
-		p.await("refused: ")
+		p.store("back", `{"text":"back"}`)
+		p.await("message back")
 	})
 	f("failure", func(p *phone) {
 		p.store("good", `{"text":"good"}`)

@@ -21,14 +21,14 @@ public abstract class PushClient {
     private int attempts;
     private final OkHttpClient http = new OkHttpClient.Builder().pingInterval(25, TimeUnit.SECONDS).build();
 
-    /** Blocks until the node refuses the client, and returns the close code. Interrupt the thread to stop. */
+    /** Blocks until a back end disconnects or bans the user, and returns the close code. Interrupt the thread to stop. */
     public int run(String url) throws InterruptedException {
         int failures = 0;
         while (true) {
             long start = System.nanoTime();
             try {
                 int code = connect(url);
-                if (code >= 4000 && code < 4100) return code;
+                if (code == 4001) return code;
                 offline("close code " + code);
             } catch (IOException | ExecutionException e) {
                 offline(e.toString()); // the network, a proxy or a handler has failed

@@ -13,7 +13,7 @@
 const ATTEMPTS_MAX = 20;
 
 /**
- * Runs until the node refuses the client or the signal aborts, and resolves with the reason.
+ * Runs until a back end disconnects or bans the user, or the signal aborts, and resolves with the reason.
  * @param {string} url @param {App} app @param {AbortSignal} [signal] @returns {Promise<string>}
  */
 export async function listen(url, app, signal) {
@@ -24,10 +24,10 @@ export async function listen(url, app, signal) {
     try {
       const address = `${url}?token=${await app.token()}`;
       const close = await receive(address, app, handle, signal);
-      if (close?.code >= 4000 && close.code < 4100) return close.reason;
+      if (close?.code === 4001) return close.reason;
       // EventSource hides the response to a failed request, so a poll finds the cause.
       const reason = close?.reason ?? await refusal(await poll(address, app.position));
-      if (!close && reason !== "expired" && reason !== "denied") return reason;
+      if (!close && reason === "barred") return reason;
       app.offline(reason);
     } catch (error) {
       app.offline(String(error)); // the network, a proxy or a handler has failed

@@ -349,7 +349,7 @@ func (h *Handshakes) reject(slot uint32, why push.CloseReason, e *wire.HTTPError
 	}
 	mustReturn := r != nil && r.Proto == push.ProtoSSE && !r.Dispatch && passes(e) // an error status ends an EventSource for good
 	if r == nil || !r.SeesCloseOnly() && !mustReturn {
-		h.out.Control(slot, c, wire.AppendHTTPError(h.conns.Scratch(), e, r))
+		h.out.Control(slot, c, wire.AppendHTTPError(h.conns.Scratch(), httpErrorFor(e, r), r))
 		h.out.End(slot, output.Answered, why, detail)
 		return
 	}
@@ -360,7 +360,7 @@ func (h *Handshakes) reject(slot uint32, why push.CloseReason, e *wire.HTTPError
 	}
 	p := c.Protocol()
 	refusal := p.Encode(p.Hello(h.conns.Scratch(), r), protocol.Refused{Code: e.Code, Message: e.Message, RetryMS: r.RetryMS})
-	h.out.Control(slot, c, p.Close(refusal, why)) // one write, because a storm has many refusals
+	h.out.Control(slot, c, p.Close(refusal, closeReasonFor(why, e, r))) // one write, because a storm has many refusals
 	h.out.End(slot, output.Answered, why, detail)
 }
 

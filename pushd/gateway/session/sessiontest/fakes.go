@@ -70,6 +70,9 @@ func (Tokens) Verify(token string, waited time.Duration) (auth.Identity, error) 
 		return id, &auth.Error{Code: auth.CodeMalformed, Message: "no token: send one"}
 	case token == "late":
 		return id, &auth.Error{Code: auth.CodeExpired, Message: "the token has expired: fetch a new one"}
+	case strings.HasPrefix(token, "refused-"):
+		code, message, _ := strings.Cut(strings.TrimPrefix(token, "refused-"), "-")
+		return id, &auth.Error{Code: auth.Code(code), Message: message}
 	case token == "boss":
 		id.AnyLogin = true
 	case token == "ann":
