@@ -141,7 +141,10 @@ func TestAdmissionOutlastsARestartAndARestore(t *testing.T) {
 
 func TestEveryFollowDeliversAndLeavesRoomToSubscribe(t *testing.T) {
 	t.Parallel()
-	n := startWithTokens(t, withInbox)
+	n := startWithTokens(t, func(c *testnode.Config) {
+		withInbox(c)
+		c.Knobs["conn.groups_max"] = "64"
+	})
 	const topics = 256
 	for i := range topics {
 		if status, got := follows(t, n, "PUT", fmt.Sprint("ann/groups/topic:", i)); status != http.StatusOK {

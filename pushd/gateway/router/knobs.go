@@ -66,7 +66,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 		GroupsMax: r.Int(knob.Spec{Name: "groups.max", Unit: "groups", Risk: knob.Medium, Acts: knob.NewConns,
 			Help: "Maximum number of groups that have members on this node. At this limit, a request to join any other group is refused."}, 65536, 0, 8<<20),
 		ConnGroupsMax: r.Int(knob.Spec{Name: "conn.groups_max", Unit: "groups", Risk: knob.Medium, Acts: knob.NewConns,
-			Help: "Maximum number of groups that one connection can join, apart from the groups that its users follow."}, 64, 0, 65535),
+			Help: "Maximum number of groups that one connection can join, apart from the groups that its users follow."}, 1000, 0, 65535),
 		PresenceMax: r.Int(knob.Spec{Name: "presence.users_max", Unit: "users", Risk: knob.Medium,
 			Help: `Maximum number of users in a group for which "join" and "leave" notifications are sent. Larger groups get none, because every member would be notified about every other member.`}, 1000, 0, 1_000_000),
 		ClientRate: r.Int(knob.Spec{Name: "client_publish.rate_max", Unit: "messages/s", Risk: knob.Medium,

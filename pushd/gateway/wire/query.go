@@ -14,6 +14,7 @@ import (
 // Bounds of a request. They are part of the protocol, hence no knobs.
 const (
 	NamesMax          = 64   // users, and groups, of one request
+	SubscriptionsMax  = 1024 // values of ?subscribe=
 	GroupPositionsMax = 1024 // values of ?gpos=
 	LastMax           = 64   // bytes of the position asked for
 	TokenMax          = 8192 // bytes of a token
@@ -24,22 +25,17 @@ const (
 // readQuery reads the parameters. Of several positions the newest counts; of any other
 // parameter that is repeated and is not a list, the first. Unknown parameters are ignored.
 func readQuery(r *Request, raw string) *HTTPError {
-	q, err := url.ParseQuery(raw)
-	if err != nil {
-		return bad("bad_query", "cannot parse the query: percent-encode its values, including ; and %")
+	q, e := parseQuery(raw)
+	if e != nil {
+		return e
 	}
-	var e *HTTPError
 	if r.Users, e = names(q, "user", push.UserIDMax); e != nil {
 		return e
 	}
 	if r.Groups, e = names(q, "group", push.GroupIDMax); e != nil {
 		return e
 	}
-	if r.Subscriptions, e = subscriptions(q); e != nil {
-		return e
-	}
-	r.GroupPositions, e = groupPositions(q)
-	if e != nil {
+	if e := readGroups(r, q); e != nil {
 		return e
 	}
 	if e := readResume(r, q); e != nil {
@@ -56,9 +52,6 @@ func readQuery(r *Request, raw string) *HTTPError {
 	r.Reports = q.Get("reports") == "1"
 	r.Guest = q.Get("guest") == "1"
 	r.NoTries = q.Get("tries") == "0"
-	r.LostOnly = q.Get("gaps") == "lost"
-	r.Joining = q.Get("joining") == "1"
-	r.Reasons = q.Get("reasons") == "1"
 	r.NoAck = q.Get("ack") == "0"
 	r.AckOnly = q.Get("ack") == "only" && r.Proto == push.ProtoStream
 	r.Network, r.Region = network(q.Get("network")), q.Get("region")
@@ -68,9 +61,29 @@ func readQuery(r *Request, raw string) *HTTPError {
 	return readHistory(r, q)
 }
 
+func parseQuery(raw string) (url.Values, *HTTPError) {
+	q, err := url.ParseQuery(raw)
+	if err != nil {
+		return nil, bad("bad_query", "cannot parse the query: percent-encode its values, including ; and %")
+	}
+	return q, nil
+}
+
+// readGroups reads the parameters that a body may continue.
+func readGroups(r *Request, q url.Values) (e *HTTPError) {
+	r.LostOnly = q.Get("gaps") == "lost"
+	r.Joining = q.Get("joining") == "1"
+	r.Reasons = q.Get("reasons") == "1"
+	if r.Subscriptions, e = subscriptions(q); e != nil {
+		return e
+	}
+	r.GroupPositions, e = groupPositions(q)
+	return e
+}
+
 // readHistory ignores ?history= on all requests but plain streams with one subscription.
 func readHistory(r *Request, q url.Values) *HTTPError {
-	if !q.Has("history") || r.Proto != push.ProtoStream || r.Resume || len(r.Subscriptions) != 1 {
+	if !q.Has("history") || r.Proto != push.ProtoStream || r.Resume || len(r.Subscriptions) != 1 || r.HasBody {
 		return nil
 	}
 	after, err := strconv.ParseUint(q.Get("history"), 10, 64)
@@ -120,31 +133,53 @@ type Subscription struct {
 	Position string // the last gpos that the client has; empty for a new subscription
 	Token    string // a subscription token, or empty
 	Members  bool   // the client wants the member list
+	Last     bool   // the client wants the last value, even if it resumes
 }
 
-// subscriptions reads ?subscribe=GROUP[@GPOS], with ?members=GROUP and ?subscription_token=GROUP@TOKEN.
-// Of a repeated group the last one counts, because a client
-// that reconnects may append to its first URL.
-func subscriptions(q url.Values) (list []Subscription, _ *HTTPError) {
-	for _, text := range q["subscribe"] {
-		s := Subscription{Group: text}
-		if at := strings.LastIndexByte(text, '@'); at >= 0 { // a damaged position earns a gap
-			s = Subscription{Group: text[:at], Position: text[at+1:]}
-		}
-		if !push.GoodName(s.Group, push.GroupIDMax) {
+// subscriptions reads ?subscribe=GROUP[@GPOS], with ?members=GROUP, ?last_value=GROUP and ?subscription_token=GROUP@TOKEN.
+// Of a repeated group the last one counts, because a client that reconnects may append to its first URL.
+func subscriptions(q url.Values) ([]Subscription, *HTTPError) {
+	var list []Subscription
+	index := map[string]int{} // in list, by group
+	for _, text := range slices.Backward(q["subscribe"]) {
+		group, position := cutGroup(text) // a damaged position earns a gap
+		if !push.GoodName(group, push.GroupIDMax) {
 			return nil, bad("bad_group", fmt.Sprintf("?subscribe= must name a group of 1 to %d bytes of UTF-8 without control characters", push.GroupIDMax))
 		}
-		s.Members = slices.Contains(q["members"], s.Group)
-		for _, text := range q["subscription_token"] {
-			if token, ok := strings.CutPrefix(text, s.Group+"@"); ok && !strings.Contains(token, "@") {
-				s.Token = token
-			}
-		}
-		if list = append(slices.DeleteFunc(list, func(o Subscription) bool { return o.Group == s.Group }), s); len(list) > NamesMax {
-			return nil, bad("bad_group", fmt.Sprintf("?subscribe= occurs more than %d times: open more connections", NamesMax))
+		if _, repeated := index[group]; !repeated {
+			index[group] = len(list)
+			list = append(list, Subscription{Group: group, Position: position})
 		}
 	}
+	if len(list) > SubscriptionsMax {
+		return nil, bad("bad_group", fmt.Sprintf("?subscribe= occurs more than %d times: open more connections", SubscriptionsMax))
+	}
+	of := func(group string) *Subscription {
+		if i, ok := index[group]; ok {
+			return &list[i]
+		}
+		return new(Subscription)
+	}
+	for _, group := range q["members"] {
+		of(group).Members = true
+	}
+	for _, group := range q["last_value"] {
+		of(group).Last = true
+	}
+	for _, text := range q["subscription_token"] {
+		group, token := cutGroup(text)
+		of(group).Token = token
+	}
+	slices.Reverse(list)
 	return list, nil
+}
+
+// cutGroup splits GROUP[@VALUE]. The name of a group may contain @ too.
+func cutGroup(text string) (group, value string) {
+	if at := strings.LastIndexByte(text, '@'); at >= 0 {
+		return text[:at], text[at+1:]
+	}
+	return text, ""
 }
 
 // groupPositions reads ?gpos=GROUP@GPOS. Of a repeated group, the last value counts.

@@ -40,7 +40,10 @@ type Request struct {
 	Reasons       bool   // ?reasons=1: the hello says why subscriptions were refused
 	FromCookie    bool   // the session has taken Token from a cookie
 
-	Subscriptions []Subscription // ?subscribe=, each group once; at most NamesMax
+	Subscriptions []Subscription // ?subscribe=, each group once; at most SubscriptionsMax
+
+	HasBody bool // ?body=1: the request is complete only after ReadBody
+	BodyLen int  // of a POST with HasBody
 
 	// GroupPositions has the values of ?gpos=GROUP@GPOS by group. The empty name stands for broadcasts. If it is not nil,
 	// the client wants positions for broadcasts and for all groups of the connection.
@@ -82,6 +85,10 @@ type Request struct {
 	// RetryMS is set by the session too: how long to wait when the line breaks; 0 says nothing.
 	RetryMS int64
 
+	// Upgraded is set by the session too: it has sent the head of the response to a WebSocket with HasBody.
+	Upgraded bool
+
+	query        string   // with HasBody
 	askedHeaders string   // that the page of a preflight wants to send
 	head         bool     // HEAD: the answer has no body
 	authorized   bool     // the token is in a header
@@ -93,7 +100,7 @@ type Request struct {
 // SeesCloseOnly tells whether the client is a page with a WebSocket: it is not
 // told the status that refuses an upgrade, but the code of a Close frame. A page
 // cannot send its token in a header; who does reads the status.
-func (r *Request) SeesCloseOnly() bool { return r.WSProtocol != "" && !r.authorized }
+func (r *Request) SeesCloseOnly() bool { return r.Upgraded || r.WSProtocol != "" && !r.authorized }
 
 // ParseRequest reads one HTTP/1.1 request head from the start of b. The
 // caller's buffer bounds the head's size. It returns n = 0 and no error while
@@ -176,6 +183,11 @@ func readRequest(h *requestHead, routes []Route) (*Request, *HTTPError) {
 	}
 	if e := chooseProto(r, h); e != nil {
 		return r, e
+	}
+	if announcesBody(h) {
+		if e := expectBody(r, h); e != nil {
+			return r, e
+		}
 	}
 	if e := readQuery(r, h.query); e != nil {
 		return r, e
@@ -307,8 +319,9 @@ func checkStart(head []byte) *HTTPError {
 	return bad("not_http", "this is not an HTTP/1.1 request: open GET "+Path)
 }
 
-// checkHead refuses what is not GET Path over HTTP/1.1 without a body.
+// checkHead refuses what is not GET Path over HTTP/1.1 without a body, unless the request posts its groups.
 func checkHead(h *requestHead) *HTTPError {
+	postsGroups := h.method == http.MethodPost && announcesBody(h)
 	preflight := h.method == http.MethodOptions && h.fields.get("Access-Control-Request-Method") != ""
 	switch {
 	case h.major != 1 || h.minor < 1:
@@ -316,11 +329,11 @@ func checkHead(h *requestHead) *HTTPError {
 			Message: fmt.Sprintf("HTTP/%d.%d is not supported: use HTTP/1.1; configure any proxy to use it (nginx: proxy_http_version 1.1)", h.major, h.minor)}
 	case h.path != Path && h.path != PathDispatch:
 		return &HTTPError{Status: http.StatusNotFound, Code: "not_found", Message: "unknown path: clients use GET " + Path + "; the server API is on the private listener, and also here with --api-on-client-port or the fleet setting api.on_client_port"}
-	case h.method != http.MethodGet && !preflight:
+	case h.method != http.MethodGet && !preflight && !postsGroups:
 		return &HTTPError{Status: http.StatusMethodNotAllowed, Code: "method", Message: "use GET " + Path}
 	case h.host == "":
 		return bad("no_host", "the Host header is missing: HTTP/1.1 requires it")
-	case h.length > 0:
+	case h.length > 0 && !postsGroups:
 		return hasBody()
 	}
 	return nil

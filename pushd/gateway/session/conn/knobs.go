@@ -65,7 +65,7 @@ func NewKnobs(r *knob.Registry, fdMax int64) Knobs {
 		ReadBytesMax: r.Bytes(knob.Spec{Name: "read.message_bytes_max", Risk: knob.Low,
 			Help: `Maximum size of a client's message. A larger message closes the connection with the reason "oversize".`}, 64<<10, 128, 1<<20),
 		ReadRate: r.Int(knob.Spec{Name: "read.rate_max", Unit: "messages/s", Risk: knob.Medium,
-			Help: `Maximum number of messages per second from one client. A burst of the same size is allowed, and a message that joins a new group is not counted. A faster client is closed with the reason "read_rate". A value of 0 means no limit.`}, 200, 0, 60_000),
+			Help: `Maximum number of messages per second from one client. A burst may have as many, and one more for each group of the connection. A message that joins a new group is not counted. A faster client is closed with the reason "read_rate". A value of 0 means no limit.`}, 200, 0, 60_000),
 		ControlMax: r.Bytes(knob.Spec{Name: "queue.control_bytes_max", Risk: knob.Low,
 			Help: `Maximum total size of the control frames queued for one connection. Each group of the connection adds 320 bytes to the limit. A client that exceeds this limit is closed with the reason "control".`}, 16<<10, 1<<10, 60<<10),
 		BuffersMax: r.Bytes(knob.Spec{Name: "conns.buffer_bytes_max", Risk: knob.Medium,

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
@@ -22,6 +23,11 @@ func (h *Handshakes) HandOver(slot uint32, c *conn.Conn, d *handover.Conn) {
 func (h *Handshakes) TakeOver(c *conn.Conn, d *handover.Conn) {
 	if c.Unfinished() && d.Asked != 0 {
 		h.waiting[d.Slot] = &waitingLogin{state: awaitingKeys, since: d.Asked}
+	}
+	if c.Unfinished() {
+		if r, n, err := wire.ParseRequest(d.In); n > 0 && err == nil && upgradesEarly(r) {
+			h.upgraded[d.Slot] = true
+		}
 	}
 }
 

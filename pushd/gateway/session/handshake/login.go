@@ -68,6 +68,7 @@ func (h *Handshakes) wait(slot uint32, r *wire.Request, state loginState, id aut
 // Release forgets the login of a connection that has closed.
 func (h *Handshakes) Release(slot uint32) {
 	delete(h.waiting, slot)
+	delete(h.upgraded, slot)
 	h.conns.Admission.Leave(&h.conns.Admission.Requests, slot, h.loop.Now())
 	if h.surplus[slot] {
 		delete(h.surplus, slot)
@@ -133,12 +134,7 @@ func (h *Handshakes) screen(slot uint32, c *conn.Conn, r *wire.Request, head []b
 	h.conns.SetBackEnd(c, false)
 	h.forwarded(slot, head)
 	h.countCORS(slot, r)
-	if r.WSKey != "" && wire.OffersDeflate(head) {
-		c.Set(conn.FlagOffersDeflate)
-		if h.node.Knobs.Deflate.Get() {
-			c.Set(conn.FlagDeflate)
-		}
-	}
+	h.negotiateDeflate(c, r, head)
 	switch {
 	case findsNodeFull(c, r):
 		h.full(slot, r)

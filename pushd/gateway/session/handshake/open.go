@@ -55,6 +55,7 @@ type Handshakes struct {
 	oldest   conn.FIFO[conn.Entry]    // unfinished handshakes, oldest first
 	waiting  map[uint32]*waitingLogin // by slot
 	surplus  map[uint32]bool          // the slots that count in conn.Counts.Surplus
+	upgraded map[uint32]bool          // the slots that have had upgradeEarly, until their login ends
 	called   call
 	stopping bool
 
@@ -72,7 +73,7 @@ func New(r *conn.Records, shared *conn.Shared, out *output.Writer, set *members.
 		relay: requests, reparse: reparse,
 		counts: &shared.Counts, networks: &shared.Networks, access: &shared.Access, logins: &shared.Logins, store: &shared.Store,
 		closed: shared.Meters.Closed, outcomes: &shared.Meters.Outcomes, bridge: shared.Bridge, dispatcher: shared.Fleet.Dispatch,
-		waiting: map[uint32]*waitingLogin{}, surplus: map[uint32]bool{},
+		waiting: map[uint32]*waitingLogin{}, surplus: map[uint32]bool{}, upgraded: map[uint32]bool{},
 	}
 	r.Admission.Pending = h.pending
 	r.Admission.Requests.Serve = func(slot uint32) { h.resume(call{slot, false}) }
@@ -217,17 +218,40 @@ func (h *Handshakes) Proxied(slot uint32, b []byte) (n int) {
 	return n
 }
 
-// Request reads a request; n is 0 while it is incomplete, waits or is refused. leaving says that the end of the stream
-// may follow.
-func (h *Handshakes) Request(slot uint32, b []byte, leaving bool) (n int) {
-	n = h.parse(slot, b, leaving)
-	if n == 0 && len(b) >= HeadMax && h.conns.Conn(slot).State() == conn.StateHandshake && !h.conns.Admission.Requests.Has(slot) {
-		h.rejectInvalid(slot, headTooLarge, nil, b)
+// Request reads a request; n is 0 while it is incomplete, waits or is refused. If the request announces a body, the caller
+// takes that out of b, and passes the collected bytes. leaving says that the end of the stream may follow.
+func (h *Handshakes) Request(slot uint32, b, collected []byte, leaving bool) (n int, body Body) {
+	req, n := h.parse(slot, b)
+	if req == nil {
+		if n == 0 && len(b) >= HeadMax && h.conns.Conn(slot).State() == conn.StateHandshake {
+			h.rejectInvalid(slot, headTooLarge, nil, b)
+		}
+		return n, body
 	}
-	return n
+	head := b[:n]
+	if upgradesEarly(req) {
+		h.upgradeEarly(slot, req, head)
+	}
+	if req.HasBody {
+		body = Body{Start: n, Len: req.BodyLen}
+		if !body.Complete(collected) {
+			return 0, body
+		}
+		if bad := req.ReadBody(collected); bad != nil {
+			h.forwarded(slot, head)
+			h.rejectInvalid(slot, bad, req, head)
+			return n, body
+		}
+	}
+	if h.logIn(slot, req, head, leaving) != finished {
+		return 0, body
+	}
+	delete(h.upgraded, slot)
+	return n, body
 }
 
-func (h *Handshakes) parse(slot uint32, b []byte, leaving bool) (n int) {
+// parse returns the request of a client that wants to log in, and the length of its head. It answers other requests itself.
+func (h *Handshakes) parse(slot uint32, b []byte) (_ *wire.Request, n int) {
 	// A head over the bound is refused however it was cut into segments.
 	req, n, err := wire.ParseRequest(b[:min(len(b), HeadMax)], h.access.Dialect)
 	if req != nil {
@@ -238,43 +262,45 @@ func (h *Handshakes) parse(slot uint32, b []byte, leaving bool) (n int) {
 	switch {
 	case req != nil && h.conns.Conn(slot).Is(conn.FlagListenerCheck):
 		h.answerCheck(slot, req)
-		return n
+		return nil, n
 	case h.isForAPI(req):
 		h.relayRequest(slot, req, b[:n], b)
-		return len(b)
+		return nil, len(b)
 	case errors.As(err, &bad):
 		if req != nil { // the head is complete, so it has the proxy's own header
 			h.forwarded(slot, b[:n])
 		}
 		h.rejectInvalid(slot, bad, req, b)
-		return n
+		return nil, n
 	case n == 0:
-		return 0
+		return nil, 0
 	}
 	if req.IsReport {
 		h.takeReport(slot, req, b[:n-len(req.Report)])
-		return 0
+		return nil, 0
 	}
 	if req.Preflight {
 		h.forwarded(slot, b[:n])
 		h.countCORS(slot, req)
 		h.out.Control(slot, h.conns.Conn(slot), wire.AppendPreflight(h.conns.Scratch(), req))
 		h.out.End(slot, output.Answered, push.CloseClient, "preflight")
-		return 0
+		return nil, 0
 	}
+	return req, n
+}
+
+// logIn continues the login of a complete request, if the request has its turn.
+func (h *Handshakes) logIn(slot uint32, r *wire.Request, head []byte, leaving bool) loginState {
 	c := h.conns.Conn(slot)
-	if !h.hasTurn(slot, c, req, b[:n], leaving) {
-		return 0
+	if !h.hasTurn(slot, c, r, head, leaving) {
+		return awaitingRequest
 	}
-	began, charged := h.node.Clock.Now(), isLogin(c, req)
-	state := h.step(slot, req, b[:n])
+	began, charged := h.node.Clock.Now(), isLogin(c, r)
+	state := h.step(slot, r, head)
 	if charged {
 		h.conns.Admission.Spend(time.Duration(h.node.Clock.Now() - began))
 	}
-	if state != finished {
-		return 0
-	}
-	return n
+	return state
 }
 
 // admit welcomes an authenticated request, if its application is below its limit.

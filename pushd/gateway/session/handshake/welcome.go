@@ -119,7 +119,7 @@ func (h *Handshakes) greet(slot uint32, c *conn.Conn, r *wire.Request, pos strin
 // response returns the head of the response that opens a connection, in the scratch buffer.
 func (h *Handshakes) response(c *conn.Conn, r *wire.Request) []byte {
 	head := c.Protocol().Hello(h.conns.Scratch(), r)
-	if c.Is(conn.FlagDeflate) {
+	if c.Is(conn.FlagDeflate) && !r.Upgraded {
 		return ws.AcceptDeflate(head)
 	}
 	return head

@@ -2,7 +2,6 @@
 package input
 
 import (
-	"cmp"
 	"math"
 
 	"golang.org/x/sys/unix"
@@ -203,13 +202,18 @@ func (in *Reader) keep(slot uint32, c *conn.Conn, rest []byte) {
 // hold takes a buffer of the loop's share of conns.buffer_bytes_max; when that
 // is used up the connection that asks is closed.
 func (in *Reader) hold(slot uint32, n int) (slab.Ref, bool) {
-	if in.conns.Buffers.Used() < in.node.Knobs.BuffersMax.Get()/int64(max(1, in.loop.Loops)) {
+	if in.conns.Buffers.Used() < in.buffersMax() {
 		if r, ok := in.conns.Buffers.Alloc(n); ok {
 			return r, true
 		}
 	}
 	in.out.End(slot, output.Abort, push.CloseMemory, "the limit conns.buffer_bytes_max was reached")
 	return 0, false
+}
+
+// buffersMax is the loop's share of conns.buffer_bytes_max.
+func (in *Reader) buffersMax() int64 {
+	return in.node.Knobs.BuffersMax.Get() / int64(max(1, in.loop.Loops))
 }
 
 // consume decodes as much as it can and returns the rest.
@@ -230,7 +234,7 @@ func (in *Reader) consume(slot uint32, c *conn.Conn, b []byte) []byte {
 			in.relay.Feed(slot, b)
 			return nil
 		case c.State() == conn.StateHandshake:
-			n = in.request(slot, c, b)
+			b, n = in.request(slot, c, b)
 		case c.State() == conn.StateOpen && c.Protocol().Duplex:
 			n = in.frame(slot, c, b)
 			if c.State() != conn.StateOpen {
@@ -249,20 +253,6 @@ func (in *Reader) consume(slot uint32, c *conn.Conn, b []byte) []byte {
 		b = b[n:]
 	}
 	return nil
-}
-
-// request passes bytes to the handshake, and prepares for frames once the handshake has ended.
-func (in *Reader) request(slot uint32, c *conn.Conn, b []byte) (n int) {
-	s := &in.states[slot]
-	n = in.handshakes.Request(slot, b, in.ending)
-	if c.Is(conn.FlagDeflate) {
-		s.decoder.EnableDeflate()
-	}
-	if c.State() == conn.StateOpen {
-		s.allowance = uint16(cmp.Or(in.node.Knobs.ReadRate.Get(), math.MaxUint16)) // a later limit starts with a full burst
-		s.refilledAt = in.conns.NowMS
-	}
-	return n
 }
 
 // frame decodes one piece of a WebSocket stream; n is 0 when it needs more
@@ -370,18 +360,25 @@ func (in *Reader) allowed(slot uint32) bool {
 	if rate == 0 {
 		return true
 	}
-	s.allowance = uint16(min(int64(s.allowance), rate)) // the knob may have been turned down
+	if int64(s.allowance) > rate { // the knob may have been turned down
+		s.allowance = uint16(min(int64(s.allowance), in.burstMax(slot, rate)))
+	}
 	if s.allowance == 0 {
 		more := int64(in.conns.NowMS-s.refilledAt) * rate / 1000
 		if more == 0 {
 			in.out.End(slot, output.Graceful, push.CloseReadRate, "")
 			return false
 		}
-		s.allowance = uint16(min(more, rate))
+		s.allowance = uint16(min(more, in.burstMax(slot, rate)))
 		s.refilledAt = in.conns.NowMS
 	}
 	s.allowance--
 	return true
+}
+
+// burstMax is the largest allowance. It lets a page leave all its groups at once.
+func (in *Reader) burstMax(slot uint32, rate int64) int64 {
+	return min(rate+int64(in.commands.members.LimitedGroups(slot, in.conns.Conn(slot))), math.MaxUint16)
 }
 
 // awaitClose skips what a WebSocket client still sends until its Close frame.

@@ -18,6 +18,9 @@ const guid = "258EAFA5-E914-47DA-95CA-C5AB0DC85B11"
 // Hello is the 101 response. It selects the subprotocol if the client offered
 // it; a browser that offered others only will close the connection.
 func (Codec) Hello(dst []byte, r *wire.Request) []byte {
+	if r.Upgraded {
+		return dst
+	}
 	dst = append(dst, "HTTP/1.1 101 Switching Protocols\r\nUpgrade: websocket\r\nConnection: Upgrade\r\nSec-WebSocket-Accept: "...)
 	sum := sha1.Sum([]byte(r.WSKey + guid))
 	dst = base64.StdEncoding.AppendEncode(dst, sum[:])
