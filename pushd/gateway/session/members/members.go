@@ -131,8 +131,8 @@ func (m *Set) SubscribeAll(slot uint32, c *conn.Conn, subscriptions []wire.Subsc
 			last = rooms.LastNever
 		}
 		assigned := m.In(c, s.Group)
-		refusal, err := m.join(slot, c, &protocol.Command{Group: s.Group, Token: s.Token, Members: s.Members}, last)
-		if err == nil && assigned && c.Protocol().Polled { // Bind has left it out
+		refusal, err := m.join(slot, c, &protocol.Command{Group: s.Group, Token: s.Token, Members: s.Members, Last: s.Last}, last)
+		if err == nil && assigned && !s.Last && c.Protocol().Polled { // Bind has left it out
 			m.rooms.SendLast(slot, s.Group, last)
 		}
 		if refusal == "forbidden" && s.Token == "" && !m.access.Anonymous(c) {

@@ -34,7 +34,7 @@ func (m *Set) join(slot uint32, c *conn.Conn, cmd *protocol.Command, usual rooms
 		if needsKeys(err) {
 			return string(auth.CodeKeys), err
 		} else if err != nil {
-			return "forbidden", notAllowed{fmt.Errorf("the subscription token was rejected: %w", err)}
+			return "forbidden", fmt.Errorf("the subscription token was rejected: %w", err) // no removal: the next token may pass
 		}
 	} else if pass != nil { // a dialect's signature names the connection, so it is no older
 		pass = new(*pass)
