@@ -2,7 +2,6 @@ package client
 
 import (
 	"maps"
-	"net/url"
 	"slices"
 )
 
@@ -18,17 +17,12 @@ func (c *Client) notePosition(f *frame) {
 	}
 }
 
-// otherPositions returns the values of a new request's gpos parameters, as far as they fit beside its subscriptions.
-func (c *Client) otherPositions(subscriptions []string) []string {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+// otherPositions returns the values of a new request's gpos parameters. The caller holds c.mu.
+func (c *Client) otherPositions() []string {
 	values := []string{"@" + c.positions[""]}
-	left := resumeBytesMax - len(url.Values{"subscribe": subscriptions}.Encode())
 	for _, name := range slices.Sorted(maps.Keys(c.positions)) {
-		value := name + "@" + c.positions[name]
-		left -= len("&gpos=") + len(url.QueryEscape(value))
-		if name != "" && left >= 0 {
-			values = append(values, value)
+		if name != "" && len(values) < requestGroupsMax {
+			values = append(values, name+"@"+c.positions[name])
 		}
 	}
 	return values

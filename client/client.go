@@ -99,13 +99,14 @@ type Options struct {
 	OnOpen func()
 	OnLost func(why error, retry time.Duration)
 
-	// OnError receives errors that belong to no call and leave the connection open, such as a group of
-	// the token that was not joined or a token that could not be renewed. It is called at once, beside
-	// the other handlers, and must not block. Without it, such errors go to slog's default logger.
+	// OnError receives errors that belong to no call or that the client retries, such as a refused login, a group
+	// that was not joined, or a token that could not be renewed. It is called at once, beside the other handlers,
+	// and must not block. Without it, such errors go to slog's default logger.
 	OnError func(error)
 
 	// Token gets a token, for the first connection and whenever the last one has ended or is about to.
 	// An error is tried again later; an empty token means that the user has left: Run returns nil.
+	// If the function has a cache, it should check TokenRefused.
 	Token func(context.Context) (string, error)
 
 	// Jar supplies the cookies of each request, for a node with --auth-jwt-cookie. Origin is sent as the Origin header.
@@ -140,6 +141,7 @@ type Client struct {
 	token   string
 	subject string // of the first token
 	valid   bool   // the token or cookie has been fetched, and not refused since
+	stale   bool   // the next call of Options.Token must not return token again
 	fresh   bool   // the token has not served yet
 	tries   int    // since a connection was good
 	route   route
@@ -163,6 +165,7 @@ type Client struct {
 	refused   map[string]*group // on this connection; the node counts it as unserved until it sends unbind
 	positions map[string]string // by group, or "" for broadcasts; see assigned.go
 	ids       []string          // of the latest connections, the newest last
+	life      context.Context   // of Run
 	line      *line             // nil while there is none
 }
 
@@ -183,13 +186,14 @@ func (c *Client) Pos() string {
 	return c.handled
 }
 
-// Run connects and stays connected until ctx ends, a handler returns an error, or the node says not to
-// come back, which is a *CloseError with a code of 4000 to 4099. No handler runs any more when it returns. It may
-// then be called again, and goes on behind the last message or gap that was handled.
+// Run connects and stays connected until ctx ends, a handler returns an error, or a back end disconnects or bans
+// the user, which is a *CloseError with the code 4001. It retries every other refusal. No handler runs any more when
+// it returns. It may then be called again, and goes on behind the last message or gap that was handled.
 func (c *Client) Run(ctx context.Context) error {
 	c.update(c.rewind)
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
+	c.update(func() { c.life = ctx })
 	handled := make(chan struct{})
 	go func() { // ends with ctx, or when all is handled that came before the end
 		defer close(handled)
@@ -238,7 +242,7 @@ func (c *Client) request(ctx context.Context, question command) (frame, error) {
 		}
 		l.tasks.Go(func() { // ends with the line
 			var err error
-			if answer, err = c.ask(l, question); err == nil && answer.Type == "error" {
+			if answer, err = c.askInTurn(l, question); err == nil && answer.Type == "error" {
 				err = answer.err()
 			}
 			done <- err
@@ -250,6 +254,18 @@ func (c *Client) request(ctx context.Context, question command) (frame, error) {
 	case <-ctx.Done():
 		return frame{}, ctx.Err()
 	}
+}
+
+// askInTurn is like ask, but paces the reads of histories, because each of many rooms starts with one.
+func (c *Client) askInTurn(l *line, question command) (frame, error) {
+	if question.Type == "history" {
+		if !l.enter(l.reads) || !l.enter(l.commands) {
+			return frame{}, context.Cause(l.ctx)
+		}
+		defer func() { <-l.reads }()
+		defer l.leaveCommands(true)
+	}
+	return c.ask(l, question)
 }
 
 func (c *Client) report(err error) {

@@ -32,7 +32,7 @@ func TestGoesOnBehindTheLastMessage(t *testing.T) {
 	})
 }
 
-func TestOnlyTheNodeEndsIt(t *testing.T) {
+func TestOnlyABackEndEndsIt(t *testing.T) {
 	f := func(code int, most time.Duration) {
 		t.Helper()
 		inWorld(t, Options{}, func(w *world) {
@@ -52,13 +52,11 @@ func TestOnlyTheNodeEndsIt(t *testing.T) {
 			}
 		})
 	}
-	for _, code := range []int{4000, 4001, 4002, 4004, 4099} {
-		f(code, 0)
-	}
+	f(4001, 0)
 	for _, code := range []int{4100, 4104, 4107, 4199} {
 		f(code, 8*time.Second)
 	}
-	for _, code := range []int{1000, 1001, 1011, 1012, 3000, 4200, 4201, 4299, 4999} {
+	for _, code := range []int{1000, 1001, 1011, 1012, 3000, 4000, 4002, 4004, 4099, 4200, 4201, 4299, 4999} {
 		f(code, time.Second)
 	}
 }

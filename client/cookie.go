@@ -2,9 +2,7 @@ package client
 
 import (
 	"context"
-	"errors"
 	"net/http"
-	"strings"
 )
 
 // refreshCookie has the application put a new cookie into the jar.
@@ -18,12 +16,6 @@ func (c *Client) refreshCookie(ctx context.Context) error {
 	}
 	c.valid, c.fresh = true, true
 	return nil
-}
-
-// cookieExpired reports whether the node misses a cookie that has worked before. A jar deletes a cookie at its Max-Age.
-func (c *Client) cookieExpired(why error) bool {
-	e, ok := errors.AsType[*CloseError](why)
-	return ok && e.Code == 4000 && strings.HasPrefix(e.Reason, "malformed") && c.options.Token == nil && c.ID() != ""
 }
 
 // cookieTransport adds Options.Jar and Options.Origin to requests.

@@ -120,6 +120,7 @@ func (c *Client) postReport(ctx context.Context, address string, body []byte) in
 	if err != nil {
 		return 0
 	}
+	request.Header.Set("Content-Type", "text/plain; charset=utf-8") // as from a browser, so that one handler serves both libraries
 	response, err := c.transport().RoundTrip(request)
 	if err != nil {
 		return 0

@@ -5,36 +5,28 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
-	"unicode/utf8"
 )
-
-// Limits of the groups that one request resumes.
-const (
-	resumeGroupsMax = 64
-	resumeBytesMax  = 6000 // a node reads 16 KiB of head, and proxies often 8 KiB of URL
-	nameBytesMax    = 255
-)
-
-// wellFormed matches a GROUP@GPOS that a node accepts. A bad name would make it refuse the whole request.
-var wellFormed = regexp.MustCompile(`^[^\p{Cc}\x{2028}\x{2029}]+@[0-9a-f]{16}$`)
 
 // group is one that the application wants to be in, whatever happens to the connection. Client.mu guards it.
 type group struct {
 	name          string
 	bound         bool // by Bind
 	subscriptions []*Subscription
+	latecomers    []*Subscription // came after the join, and wait for the group's last value
 	roster        roster
+	token         roomToken
 
 	received string // position of the newest frame; the next request resumes from here
 	handed   string // of the last frame that was given to handlers; a new subscription starts here
 	offered  bool   // a request has had the chance to resume the group
 	missed   bool   // messages are missing, and the gap is still to be queued
 	removed  bool   // by a back end, and the node has not confirmed the group since
+
+	postponed bool // the node has refused the group for now, and the line waits before it asks again
+	failures  int  // such refusals in a row
 
 	known   bool          // messages to it have arrived before
 	settled chan struct{} // closed once it is known, or refused with err
@@ -99,6 +91,7 @@ func (c *Client) release(g *group) {
 	if g.bound || len(g.subscriptions) > 0 {
 		return
 	}
+	g.token.abort()
 	if c.removed[g.name] == g {
 		delete(c.removed, g.name)
 	}
@@ -133,29 +126,9 @@ func (c *Client) sortedGroups() []*group {
 	return slices.SortedFunc(maps.Values(c.groups), func(a, b *group) int { return strings.Compare(a.name, b.name) })
 }
 
-// resumable returns the values of a new request's subscribe parameters, and their groups.
-func (c *Client) resumable() (values []string, groups []*group) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	clear(c.unheld)
-	clear(c.refused)
-	left := resumeBytesMax
-	for _, g := range c.sortedGroups() {
-		g.offered = true
-		value := g.name + "@" + g.received
-		size := len("&subscribe=") + len(url.QueryEscape(value))
-		if len(groups) < resumeGroupsMax && size <= left && len(g.name) <= nameBytesMax && utf8.ValidString(value) && wellFormed.MatchString(value) {
-			values, groups, left = append(values, value), append(groups, g), left-size
-		}
-	}
-	return values, groups
-}
-
 // joining reports whether none of the groups relies on the connection's position, because each subscription has a gap
-// of its own.
-func (c *Client) joining(groups []*group) bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+// of its own. The caller holds Client.mu.
+func joining(groups []*group) bool {
 	for _, g := range groups {
 		if g.known || g.bound || slices.ContainsFunc(g.subscriptions, func(s *Subscription) bool { return !s.behind }) {
 			return false
@@ -164,10 +137,9 @@ func (c *Client) joining(groups []*group) bool {
 	return len(groups) > 0
 }
 
-// wantsPresence reports whether a handler needs a gap for the join and leave frames that it has missed.
+// wantsPresence reports whether a handler needs a gap for the join and leave frames that it has missed. The caller
+// holds c.mu.
 func (c *Client) wantsPresence() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
 	for _, g := range c.groups {
 		if slices.ContainsFunc(g.subscriptions, func(s *Subscription) bool { return s.options.OnPresence != nil }) {
 			return true
@@ -198,11 +170,13 @@ func (c *Client) rejoin(l *line, subscribed []int) {
 	}
 	var joins []*group
 	for _, g := range groups {
+		g.postponed = false
 		if resumed[g] {
 			c.confirm(g)
 			continue
 		}
 		g.missed, g.received = g.missed || g.known || g.received != "", ""
+		g.latecomers = nil // a new member gets the last value for all its listeners
 		joins = append(joins, g)
 	}
 	l.tasks.Go(func() { c.joinAndReport(l, joins, groups) })
@@ -233,7 +207,7 @@ func (c *Client) joinAndReport(l *line, joins, candidates []*group) {
 func (c *Client) reportMissed(l *line, candidates []*group) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	missed := slices.DeleteFunc(slices.Clone(candidates), func(g *group) bool { return !g.missed || c.groups[g.name] != g })
+	missed := slices.DeleteFunc(slices.Clone(candidates), func(g *group) bool { return !g.missed || g.postponed || c.groups[g.name] != g })
 	if len(missed) == 0 || l.ctx.Err() != nil {
 		return // the next connection reports the gap
 	}
@@ -254,16 +228,20 @@ func groupGap(reason string, groups ...*group) frame {
 
 // join joins a group on a line. If the line ends before the answer, the next one does it.
 func (c *Client) join(l *line, g *group) {
-	logins := l.logins.Load()
+	refreshes := l.refreshes.Load()
 	answer, ok := c.bind(l, g)
 	c.mu.Lock()
 	asked := !g.known || g.removed // by the application; the client never returns after a removal by itself
 	c.mu.Unlock()
 	if ok && (answer.Code == "forbidden" || answer.Reason == "removed" && asked) {
 		c.update(func() { g.missed = g.missed || g.known })
-		if c.refresh(l, logins) {
+		if c.refresh(l, refreshes) || c.hasToken(g) {
 			answer, ok = c.bind(l, g)
 		}
+	}
+	if ok && c.mayPass(g, answer) {
+		c.postpone(l, g, answer)
+		return
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -285,12 +263,41 @@ func (c *Client) join(l *line, g *group) {
 	}
 }
 
+// mayPass reports whether the response to a bind is a refusal that is not the application's decision.
+func (c *Client) mayPass(g *group, answer frame) bool {
+	switch cmp.Or(answer.Reason, fmt.Sprint(answer.Code)) {
+	case "group", "keys", "busy", "no_presence":
+		return true
+	case "forbidden":
+		return c.hasToken(g)
+	}
+	return false
+}
+
+// postpone reports a refusal, and joins the group again after a growing delay.
+func (c *Client) postpone(l *line, g *group, refusal frame) {
+	c.mu.Lock()
+	g.postponed = true
+	g.missed = g.missed || g.known
+	g.failures++
+	limit := retryLimit(g.failures)
+	c.mu.Unlock()
+	c.report(fmt.Errorf("%s: %w", g.name, refusal.err()))
+	l.tasks.Go(func() { // ends with the line
+		if l.wait(limit/2 + c.random(limit/2)) {
+			c.join(l, g)
+			c.reportMissed(l, []*group{g})
+		}
+	})
+}
+
 // setAside keeps a group from which a back end has removed the user, in case it adds them again. The caller holds c.mu.
 func (c *Client) setAside(g *group) {
 	delete(c.groups, g.name)
 	c.removed[g.name] = g
 	g.removed = true
-	g.received = "" // a replay from this position would include the time outside the group
+	g.token.refuse() // an invitation comes with a new one
+	g.received = ""  // a replay from this position would include the time outside the group
 }
 
 // restore undoes setAside, and queues a gap for the messages since the removal. The caller holds c.mu.
@@ -304,18 +311,26 @@ func (c *Client) restore(g *group) {
 // bind sends the command if the group is still wanted, and reports whether the node has answered.
 func (c *Client) bind(l *line, g *group) (_ frame, ok bool) {
 	bind, ok := c.bindCommand(l, g)
+	if !ok || !l.enter(l.commands) {
+		return frame{}, false
+	}
 	l.membership.Lock()
-	if !ok || c.group(g.name) != g {
+	if c.group(g.name) != g {
 		l.membership.Unlock()
+		l.leaveCommands(false)
 		return frame{}, false
 	}
 	c.update(func() {
-		bind.Last = c.unheld[g.name] // the node sends a member the last value only on request
+		bind.Last = c.unheld[g.name] || len(g.latecomers) > 0 // the node sends a member the last value only on request
 		delete(c.unheld, g.name)
 	})
 	pending := c.post(l, bind)
 	l.membership.Unlock()
 	answer, err := l.await(pending)
+	l.leaveCommands(answer.Type == "error")
+	if answer.Code == "forbidden" || answer.Reason == "removed" {
+		g.token.refuse()
+	}
 	return answer, err == nil
 }
 
@@ -323,6 +338,7 @@ func (c *Client) bind(l *line, g *group) (_ frame, ok bool) {
 func (c *Client) confirm(g *group) {
 	g.settle(nil)
 	g.known, g.removed = true, false
+	g.postponed, g.failures = false, 0
 	c.wakeBehind(g)
 }
 
@@ -361,6 +377,12 @@ func (c *Client) address(f *frame) bool {
 	}
 	if g := c.groups[f.Group]; g != nil && f.Group != "" {
 		f.to = []*group{g}
+		if f.Retained {
+			f.only = g.latecomers
+		}
+		if f.Retained || gap || f.Type == "no_last" { // after a gap, the last value is for all listeners
+			g.latecomers = nil
+		}
 		if gap || f.GPos != "" {
 			g.received, f.moves = f.GPos, !g.missed // a stored position must not pass a gap that is still to come
 		}

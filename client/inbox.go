@@ -106,11 +106,19 @@ func (c *Client) handOut(ctx context.Context, own *listener) (idle []*listener, 
 		t.pending++
 		l.jobs = append(l.jobs, &job{frame: f, turn: t, gpos: gpos})
 	}
-	add(own, "")
+	if len(f.only) == 0 {
+		add(own, "")
+	}
 	for _, g := range f.to {
 		for _, s := range g.subscriptions {
-			add(&s.listener, g.handed)
+			if len(f.only) == 0 || slices.Contains(f.only, s) {
+				add(&s.listener, g.handed)
+			}
 		}
+	}
+	if t.pending == 0 { // the frame's only listeners have been closed
+		t.pending++
+		c.finish(t)
 	}
 	c.changed.Broadcast()
 	return idle, true

@@ -22,6 +22,9 @@ import (
 const (
 	messageMax = 64 << 20        // bytes; nodes allow 64 KiB by default
 	writeWait  = 5 * time.Second // for the network to take a command
+
+	commandsMax = 100 // refused binds and history reads in a second; a node closes the connection beyond 200 by default
+	readsMax    = 4   // of history at a time; a node allows 8
 )
 
 // frame is what a node sends, with the fields of all frames.
@@ -60,9 +63,10 @@ type frame struct {
 	Subscribed []int `json:"subscribed"` // 1 for each group of the request that was joined
 	AllGPos    bool  `json:"all_gpos"`   // the node has accepted the parameter gpos
 
-	list  *Members // of its group after the frame, if the frame changes it
-	to    []*group // whose subscriptions get the frame
-	moves bool     // GPos is the position of these groups after the frame, even if it is empty
+	list  *Members        // of its group after the frame, if the frame changes it
+	only  []*Subscription // if not empty, no other listener gets the frame
+	to    []*group        // whose subscriptions get the frame
+	moves bool            // GPos is the position of these groups after the frame, even if it is empty
 }
 
 // err is the error that an error frame reports.
@@ -108,7 +112,12 @@ type line struct {
 	login sync.Mutex // held while a new token is fetched and presented
 	early bool       // the last login was refused because the token is not valid yet; guarded by login
 
-	logins  atomic.Int64       // that have succeeded
+	refreshes atomic.Int64 // logins that refused groups have caused
+	refreshed bool         // the last of them has succeeded; guarded by login
+
+	commands chan struct{} // has an element for each paced command that the node may still count
+	reads    chan struct{} // has an element for each pending read of a history
+
 	heard   atomic.Bool        // something, since that was last asked
 	pingMS  atomic.Int64       // the longest silence, as last told
 	answers map[int]chan frame // to commands under way; guarded by Client.mu
@@ -165,7 +174,8 @@ func dialWebSocket(ctx context.Context, transport http.RoundTripper, url, token 
 		response.Body.Close()
 		return nil, errors.New("the server did not accept the WebSocket upgrade: check that the URL ends in /connect")
 	}
-	l := &line{in: bufio.NewReader(conn), out: conn, answers: map[int]chan frame{}}
+	l := &line{in: bufio.NewReader(conn), out: conn, answers: map[int]chan frame{},
+		commands: make(chan struct{}, commandsMax), reads: make(chan struct{}, readsMax)}
 	l.ctx, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
 	context.AfterFunc(l.ctx, func() { conn.Close() })
 	return l, nil
@@ -204,9 +214,13 @@ func refusal(err error) error {
 	default:
 		code = 4002
 	}
-	refused := &CloseError{Code: code, Reason: body.Code + ": " + body.Error}
-	if body.RetryMS > 0 {
-		return deferral{refused, time.Duration(min(body.RetryMS, deferralMax.Milliseconds())) * time.Millisecond}
+	return deferred(&CloseError{Code: code, Reason: body.Code + ": " + body.Error}, body.RetryMS)
+}
+
+// deferred adds the time after which the node wants the next attempt, if it has named one.
+func deferred(refused *CloseError, retryMS int64) error {
+	if retryMS > 0 {
+		return deferral{refused, time.Duration(min(retryMS, deferralMax.Milliseconds())) * time.Millisecond}
 	}
 	return refused
 }
@@ -276,7 +290,28 @@ func (l *line) send(c command) {
 		l.end(err)
 		return
 	}
-	l.tell(ws.NewTextFrame(text))
+	l.sendText(text)
+}
+
+func (l *line) sendText(text []byte) { l.tell(ws.NewTextFrame(text)) }
+
+// enter waits for a place in l.commands or l.reads, and returns false if the line ends first.
+func (l *line) enter(places chan struct{}) bool {
+	select {
+	case places <- struct{}{}:
+		return true
+	case <-l.ctx.Done():
+		return false
+	}
+}
+
+// leaveCommands frees a place in l.commands, after a second if the node has counted the command.
+func (l *line) leaveCommands(counted bool) {
+	if counted {
+		time.AfterFunc(time.Second, func() { <-l.commands })
+	} else {
+		<-l.commands
+	}
 }
 
 // tell writes a frame, or ends the line.

@@ -3,12 +3,11 @@ package client
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"maps"
-	"net/url"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/timing/backoff"
@@ -27,10 +26,7 @@ type Members struct {
 	Crowded bool     // the group has too many members for a list
 }
 
-const (
-	idsMax         = 32   // of earlier connections, whose own messages may still be replayed
-	tokensBytesMax = 7500 // of a request's query with subscription tokens
-)
+const idsMax = 32 // of earlier connections, whose own messages may still be replayed
 
 // ID names the current connection for the Except of a message. It is empty until the first connection is open.
 func (c *Client) ID() string {
@@ -93,16 +89,28 @@ func (s *Subscription) history(ctx context.Context, request command) (frame, err
 	return f, err
 }
 
-// wants returns what the subscriptions of a group need for a join.
-func (c *Client) wants(g *group) (token func(context.Context) (string, error), members bool) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
+// wants returns what the subscriptions of a group need for a join. The caller holds Client.mu.
+func (g *group) wants() (token func(context.Context) (string, error), members bool) {
 	for _, s := range g.subscriptions {
 		if members = members || s.options.OnMembers != nil; token == nil {
 			token = s.options.Token
 		}
 	}
 	return token, members
+}
+
+// wants is group.wants for a caller without the lock.
+func (c *Client) wants(g *group) (token func(context.Context) (string, error), members bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return g.wants()
+}
+
+// hasToken reports whether the application has said yes to a group, by a subscription token.
+func (c *Client) hasToken(g *group) bool {
+	source, _ := c.wants(g)
+	text, _ := g.token.current()
+	return source != nil && text != ""
 }
 
 // bindCommand returns the command that joins a group, or false if the line ends before there is a token.
@@ -115,11 +123,11 @@ func (c *Client) bindCommand(l *line, g *group) (command, bool) {
 			return bind, true
 		}
 		var err error
-		bind.Token, err = fetchToken(l.ctx, token, helloWait)
+		bind.Token, err = g.token.get(l.ctx, c.life, token)
 		if err == nil {
 			return bind, true
 		}
-		if l.ctx.Err() == nil {
+		if l.ctx.Err() == nil && !errors.Is(err, context.Canceled) {
 			c.report(fmt.Errorf("%s: cannot get a subscription token: %w", g.name, err))
 			if waited := time.Since(began); waited >= reportAfter {
 				c.reportOnLine(l, "subscribe", "error", waited)
@@ -135,50 +143,6 @@ func (c *Client) bindCommand(l *line, g *group) (command, bool) {
 func (c *Client) bindAgain(l *line, g *group) {
 	if answer, ok := c.bind(l, g); ok && answer.Type != "ok" {
 		c.report(fmt.Errorf("%s: %w", g.name, answer.err()))
-	}
-}
-
-// addRooms adds tokens and requests for lists to a request that resumes groups. A group that lacks its token
-// is refused, and then joined by a command.
-func (c *Client) addRooms(ctx context.Context, query url.Values, groups []*group) {
-	tokens := make([]string, len(groups))
-	var fetching sync.WaitGroup
-	for i, g := range groups {
-		token, members := c.wants(g)
-		if members {
-			query.Add("members", g.name)
-		}
-		if token != nil {
-			fetching.Go(func() { tokens[i], _ = fetchToken(ctx, token, roomWait) }) // the bind command reports errors
-		}
-	}
-	fetching.Wait()
-	for i, text := range tokens {
-		if text != "" && len(query.Encode())+len(text) < tokensBytesMax {
-			query.Add("subscription_token", groups[i].name+"@"+text)
-		}
-	}
-}
-
-// fetchToken waits for a subscription token for a limited time, even if the function ignores its context.
-func fetchToken(ctx context.Context, token func(context.Context) (string, error), limit time.Duration) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, limit)
-	defer cancel()
-	var text string
-	done := make(chan error, 1)
-	go func() { // ends when the application's function returns
-		var err error
-		text, err = token(ctx)
-		done <- err
-	}()
-	select {
-	case err := <-done:
-		if err != nil {
-			return "", err
-		}
-		return text, nil
-	case <-ctx.Done():
-		return "", ctx.Err()
 	}
 }
 

@@ -19,8 +19,15 @@ const (
 	answerWait = 5 * time.Second // for a line to show that it is alive
 	helloWait  = 10 * time.Second
 	ackDelay   = time.Second     // for further messages to share an acknowledgement
-	roomWait   = 2 * time.Second // for the token of one group, before the others continue without it
+	roomWait   = 2 * time.Second // for subscription tokens, before the connection opens without their groups
 	backoffMax = 30 * time.Second
+)
+
+// The close codes with a rule of their own.
+const (
+	closeAuth    = 4000
+	closeKicked  = 4001
+	closeExpired = 4201
 )
 
 // errNoToken ends it: the user has left.
@@ -83,20 +90,19 @@ func (c *Client) judge(opened time.Duration, why error) (retry time.Duration, fi
 		c.route.failed()
 	}
 	code := 0
-	if e, ok := errors.AsType[*CloseError](why); ok && (e.Code != 4000 || !tooEarly(e.Reason)) {
+	needsToken := false
+	if e, ok := errors.AsType[*CloseError](why); ok {
 		code = e.Code
+		needsToken = code == closeExpired || code == closeAuth && !tooEarly(e.Reason)
 	}
-	if c.cookieExpired(why) {
-		code = 4201
-	}
-	if c.valid && (code == 4000 || code == 4201) {
-		c.valid = false
-		if !c.fresh {
-			return 0, false // with a new one
-		}
-	}
-	if errors.Is(why, errNoToken) || errors.Is(why, ErrUserChanged) || code >= 4000 && code < 4100 {
+	if errors.Is(why, errNoToken) || errors.Is(why, ErrUserChanged) || code == closeKicked {
 		return 0, true
+	}
+	if needsToken && c.refuseTokens() {
+		return 0, false // with a new one
+	}
+	if code >= 4000 && code < 4100 || needsToken && opened <= steady {
+		c.report(why)
 	}
 	if d, ok := errors.AsType[deferral](why); ok {
 		return d.delay, false
@@ -128,49 +134,21 @@ func (c *Client) attempt(ctx context.Context, handled <-chan struct{}) (time.Dur
 		}
 		return 0, tokenError{err}
 	}
-	transport := c.transport()
-	u, err := c.route.next(soon, transport, c.token)
+	u, err := c.route.next(soon, c.transport(), c.token)
 	if err != nil {
 		return 0, err
 	}
-	query := u.Query()
-	query.Set("network", cmp.Or(query.Get("network"), "other"))
-	query.Set("resume", "1")
-	query.Set("reports", "1")
-	query.Set("last", c.newest) // only lines change it
-	unacked := c.Pos() != c.newest
-	if unacked {
-		query.Set("ack", "0") // a position acknowledges the messages before it, but handlers have not finished them
-	}
-	if c.options.OnMessage == nil {
-		query.Set("tries", "0") // messages that reach no handler must not be parked
-	}
-	var requested []*group
-	query["subscribe"], requested = c.resumable()
-	query["gpos"] = c.otherPositions(query["subscribe"])
-	if !c.wantsPresence() {
-		query.Set("gaps", "lost")
-	}
-	if c.joining(requested) {
-		query.Set("joining", "1")
-	}
-	c.addRooms(soon, query, requested)
-	u.RawQuery = query.Encode()
-	l, err := dial(soon, transport, u.String(), c.token)
+	l, err := c.connect(soon, u)
 	if err != nil {
 		if soon.Err() != nil {
 			err = context.Cause(soon)
 		}
 		return 0, err
 	}
-	l.unacked, l.requested = unacked, requested
 	defer l.tasks.Wait()
 	defer l.end(nil)
 	stop := context.AfterFunc(soon, func() { l.end(context.Cause(soon)) })
-	hello, err := l.read()
-	if err == nil && hello.Type != "hello" {
-		err = errors.New("the server is not a pushd node: check that the URL ends in /connect")
-	}
+	hello, err := l.readHello()
 	c.update(func() {
 		if err == nil && !c.keepsUser(hello.User) {
 			err = ErrUserChanged

@@ -17,7 +17,8 @@ type SubscriptionOptions struct {
 	OnMembers func(context.Context, Members) error
 
 	// Token gets a subscription token for the group, at the join and after each reconnect. An error is tried again
-	// later. With an empty token, the connection's own token must allow the group.
+	// later, and so is a token that the node refuses; see TokenRefused. The token must last 30 s or more. With an empty
+	// token, the connection's own token must allow the group.
 	Token func(context.Context) (string, error)
 
 	// Pos is where to resume: the Pos of an earlier subscription to the same group. An open connection
@@ -58,10 +59,11 @@ func (c *Client) subscribe(name string, o SubscriptionOptions, gapFirst bool) *S
 	defer c.mu.Unlock()
 	l, held := c.line, c.groups[name] != nil
 	g := c.hold(name)
-	if held && l != nil && (o.Token != nil || o.OnMembers != nil) {
+	pos, stored, _ := strings.Cut(o.Pos, "~")
+	isLate := g.known && !g.removed && !g.postponed && pos == "" && o.OnMessage != nil
+	if held && l != nil && (o.Token != nil || o.OnMembers != nil || isLate && len(g.latecomers) == 0) {
 		l.tasks.Go(func() { c.bindAgain(l, g) }) // ends with the line
 	}
-	pos, stored, _ := strings.Cut(o.Pos, "~")
 	if pos != "" && !g.known && g.received == "" {
 		g.received, g.handed, g.offered = pos, pos, false
 		if c.line != nil {
@@ -83,13 +85,16 @@ func (c *Client) subscribe(name string, o SubscriptionOptions, gapFirst bool) *S
 		s.checkMissed(missedAfter(stored))
 	}
 	g.subscriptions = append(g.subscriptions, s)
+	if isLate {
+		g.latecomers = append(g.latecomers, s)
+	}
 	if g.known {
 		c.wakeBehind(g)
 	}
 	return s
 }
 
-// Ready returns when the group's messages arrive, or with the node's refusal, or when ctx ends.
+// Ready returns when the group's messages arrive, or with a final refusal, or when ctx ends.
 func (s *Subscription) Ready(ctx context.Context) error { return s.group.wait(ctx) }
 
 // Pos is the group's position after the last message that this subscription has handled. It is empty

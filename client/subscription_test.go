@@ -128,12 +128,13 @@ func TestRequestStaysWithinItsLimits(t *testing.T) {
 	for _, tc := range []struct {
 		prefix, pos string
 		want        int
-	}{{"g", gpos(1), 64}, {strings.Repeat("é", 100), gpos(1), 9}, {strings.Repeat("g", 255), gpos(1), 0}, {"\n", gpos(1), 0}, {"\xff", gpos(1), 0}, {"g", "junk", 0}} {
+	}{{"g", gpos(1), requestGroupsMax}, {strings.Repeat("é", 100), gpos(1), requestGroupsMax}, {strings.Repeat("g", 255), gpos(1), 0}, {"\n", gpos(1), 0}, {"\xff", gpos(1), 0}, {"g", "junk", 0}} {
 		c := New("", Options{})
-		for i := range 70 {
+		for i := range requestGroupsMax + 1 {
 			c.Subscribe(tc.prefix+strconv.Itoa(i), SubscriptionOptions{Pos: tc.pos})
 		}
-		if values, _ := c.resumable(); len(values) != tc.want {
+		query, _ := c.groupParameters()
+		if values := query["subscribe"]; len(values) != tc.want {
 			t.Errorf("%q at %s: the request resumes %d groups, want %d", tc.prefix, tc.pos, len(values), tc.want)
 		}
 	}
@@ -193,5 +194,28 @@ func TestClosingARefusedSubscriptionUnsubscribes(t *testing.T) {
 		same(t, l.answer("staff"), "bind staff")
 		s.Close()
 		same(t, l.answer(), "unbind staff")
+	})
+}
+
+func TestSecondSubscriptionGetsTheLastValue(t *testing.T) {
+	inWorld(t, Options{}, func(w *world) {
+		l := w.line()
+		l.hello("")
+		var first, second []string
+		into := func(list *[]string) SubscriptionOptions {
+			return SubscriptionOptions{OnMessage: func(_ context.Context, m Message) error {
+				*list = append(*list, string(m.Data))
+				return nil
+			}}
+		}
+		w.Subscribe("g", into(&first))
+		l.answer()
+		l.say(`{"group":"g","retained":true,"data":1}`)
+		w.Subscribe("g", into(&second))
+		same(t, l.commands(), `{"type":"bind","ref":2,"group":"g","resume":true,"last":true}`)
+		l.say(`{"group":"g","retained":true,"data":1}`, `{"group":"g","data":2}`)
+		same(t, first, "1", "2")
+		same(t, second, "1", "2")
+		w.saw("open", "1", "2")
 	})
 }

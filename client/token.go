@@ -14,6 +14,29 @@ import (
 // ErrUserChanged ends Run when a token, a cookie or a message belongs to another user than the earlier ones.
 var ErrUserChanged = errors.New("the user has changed: create a new client for the new user")
 
+type refusalKey struct{}
+
+// TokenRefused reports whether the last token of a token function will not do, so that the function must bypass any
+// cache. ctx is the argument of Options.Token or SubscriptionOptions.Token.
+func TokenRefused(ctx context.Context) bool { return ctx.Value(refusalKey{}) == true }
+
+func withRefusal(ctx context.Context, refused bool) context.Context {
+	return context.WithValue(ctx, refusalKey{}, refused)
+}
+
+// refuseTokens makes the next attempt fetch all tokens again, because the rights behind them may have changed. It reports
+// whether the refused token or cookie was an old one, so that the attempt need not wait.
+func (c *Client) refuseTokens() (wasOld bool) {
+	c.update(func() {
+		for _, g := range c.groups {
+			g.token.expire()
+		}
+	})
+	wasOld = c.valid && !c.fresh
+	c.valid, c.stale = false, true
+	return wasOld
+}
+
 // subjectOf returns the sub claim of a JWT without verifying it, or "".
 func subjectOf(token string) string {
 	_, rest, _ := strings.Cut(token, ".")
@@ -42,7 +65,7 @@ func (c *Client) fetchCredentials(ctx context.Context) error {
 
 // renew gets a new token.
 func (c *Client) renew(ctx context.Context) error {
-	token, err := c.options.Token(ctx)
+	token, err := c.options.Token(withRefusal(ctx, c.stale))
 	token = strings.TrimSpace(token) // a newline is not allowed in a header
 	if err == nil && token == "" {
 		return errNoToken
@@ -58,6 +81,7 @@ func (c *Client) renew(ctx context.Context) error {
 	if subject != "" && subject != c.subject {
 		return ErrUserChanged
 	}
+	c.stale = token == c.token // it comes from a cache
 	c.token, c.valid, c.fresh = token, true, true
 	return nil
 }
@@ -78,12 +102,17 @@ func (c *Client) keepToken(l *line, ttl time.Duration) {
 	}
 }
 
-// refresh logs in with a new token, which may have more rights, unless the connection has had more
-// than so many logins already. It reports whether the connection has a newer token now.
-func (c *Client) refresh(l *line, logins int64) bool {
+// refresh logs in with a new token, which may have more rights, unless the connection has tried more than so many
+// refreshes already. It reports whether the connection has a newer token than at that time.
+func (c *Client) refresh(l *line, refreshes int64) bool {
 	l.login.Lock()
 	defer l.login.Unlock()
-	return c.options.Token != nil && (l.logins.Load() > logins || c.login(l) > 0)
+	if c.options.Token != nil && l.refreshes.Load() == refreshes {
+		c.stale = true
+		l.refreshed = c.login(l) > 0
+		l.refreshes.Add(1)
+	}
+	return l.refreshed
 }
 
 // login returns how long a new token is valid, or 0 if there is none for now. The caller holds l.login.
@@ -100,6 +129,8 @@ func (c *Client) login(l *line) time.Duration {
 				c.report(fmt.Errorf("renew the token: %w", err))
 			}
 			return 0
+		case c.stale:
+			return 0
 		}
 	}
 	answer, err := c.ask(l, command{Type: "login", Token: c.token})
@@ -107,10 +138,10 @@ func (c *Client) login(l *line) time.Duration {
 		return 0
 	}
 	if l.early = tooEarly(answer.Text); answer.Type != "ok" {
+		c.stale = true
 		c.report(answer.err())
 		return 0
 	}
-	l.logins.Add(1)
 	c.recheck(l, answer)
 	return time.Duration(answer.TTLMS) * time.Millisecond
 }

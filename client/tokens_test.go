@@ -50,9 +50,8 @@ func TestTokenServesUntilItIsRefused(t *testing.T) {
 		l.close(4000, "auth") // the keys have changed
 		f(w.line(), "t4")
 		w.line().close(4000, "auth")
-		if e, ok := errors.AsType[*CloseError](<-w.ended); !ok || e.Code != 4000 {
-			t.Errorf("Run returned %v", e)
-		}
+		l, _ = w.next()
+		f(l, "t5")
 	})
 }
 
@@ -140,32 +139,61 @@ func TestCookieIsRefreshedAfterARefusal(t *testing.T) {
 	})
 }
 
-func TestMissingCookieCountsAsExpiredAfterAConnection(t *testing.T) {
-	f := func(o Options, connected, wantEnd bool) {
-		t.Helper()
-		inWorld(t, o, func(w *world) {
-			if connected {
-				w.line().hello("")
-			}
-			w.mu.Lock()
-			w.refuse = func() (int, string) { return 401, `{"code":"malformed","error":"no token"}` }
-			w.mu.Unlock()
-			w.line().close(4201, "expired")
-			time.Sleep(time.Minute)
-			if ended := len(w.ended) > 0; ended != wantEnd {
-				t.Fatalf("Run has ended: %t, want %t", ended, wantEnd)
-			}
-			if !wantEnd {
-				w.mu.Lock()
-				w.refuse = nil
-				w.mu.Unlock()
-				w.next()
-			}
-		})
+// cache is like the SDK of an identity provider: it returns the same token until it is told of a refusal.
+func cache(prefix string) func(context.Context) (string, error) {
+	var refusals atomic.Int64
+	return func(ctx context.Context) (string, error) {
+		if TokenRefused(ctx) {
+			refusals.Add(1)
+		}
+		return fmt.Sprint(prefix, refusals.Load()+1), nil
 	}
-	var asked atomic.Int64
-	f(Options{}, true, false)
-	f(Options{RefreshCookie: func(context.Context) (bool, error) { return true, nil }}, true, false)
-	f(Options{}, false, true)
-	f(Options{Token: tokens(&asked, nil)}, true, true)
+}
+
+func TestCacheLearnsOfARefusedToken(t *testing.T) {
+	inWorld(t, Options{Token: cache("t")}, func(w *world) {
+		w.line().hello("")
+		time.Sleep(6 * time.Second)
+		w.line().close(4201, "expired")
+		l := w.line()
+		l.hello("")
+		w.Subscribe("staff", SubscriptionOptions{Token: cache("s")})
+		same(t, slices.Concat([]string{l.token}, l.answer("staffs1"), l.answer(), l.answer()), "t2", "bind staffs1", "login t3", "bind staffs2")
+	})
+}
+
+func TestUnchangedTokenRenewsNothing(t *testing.T) {
+	inWorld(t, Options{Token: cache("t")}, func(w *world) {
+		l := w.line()
+		l.say(`{"type":"hello","ping_ms":9000000,"ttl_ms":3600000}`)
+		time.Sleep(time.Hour - time.Second)
+		same(t, l.answer(), "login t2")
+	})
+}
+
+func TestSlowEndpointHasOneRequestForEachRoom(t *testing.T) {
+	const rooms = 30
+	var calls atomic.Int64
+	slow := func(ctx context.Context) (string, error) {
+		calls.Add(1)
+		select {
+		case <-time.After(8 * time.Second):
+			return "s", nil
+		case <-ctx.Done():
+			return "", ctx.Err()
+		}
+	}
+	inWorld(t, Options{}, func(w *world) {
+		w.mu.Lock()
+		w.refuse = func() (int, string) { return 502, "" }
+		w.mu.Unlock()
+		for i := range rooms {
+			w.Subscribe(fmt.Sprint("room", i), SubscriptionOptions{Token: slow, Pos: gpos(1)})
+		}
+		w.line().close(0, "")
+		time.Sleep(17 * time.Second) // a request takes 8 s, and its token serves for 10 s
+		if calls.Load() != rooms {
+			t.Errorf("%d requests for %d rooms", calls.Load(), rooms)
+		}
+	})
 }

@@ -19,6 +19,7 @@ type merger struct {
 	needsGap     bool                // the application is still owed a call of OnGap
 	started      bool
 	complete     delivered   // all lines up to this one were delivered
+	newest       delivered   // of the delivered lines
 	recent       []delivered // the latest delivered messages, which include all later lines
 }
 
@@ -27,6 +28,12 @@ type delivered struct {
 	id   string
 	seq  uint64
 	time int64
+}
+
+// restoredBefore reports whether a restore has stored a line again that is older than d. Such a line has a new position
+// but its old time. Its ID would not do, because a room can have more lines than are remembered.
+func (d delivered) restoredBefore(line StoredMessage) bool {
+	return line.Seq > d.seq && line.Time != 0 && line.Time < d.time
 }
 
 // mergeHistory wraps the handlers of a new subscription, and schedules a gap, which starts the first read.
@@ -66,6 +73,9 @@ func (m *merger) remember(message Message) {
 	if message.ID == "" && message.StoreSeq == 0 {
 		return
 	}
+	if message.StoreSeq != 0 && message.Time >= m.newest.time {
+		m.newest = delivered{seq: message.StoreSeq, time: message.Time}
+	}
 	m.recent = append(m.recent, delivered{message.ID, message.StoreSeq, message.Time})
 	if len(m.recent) > seenMax {
 		m.advance(m.recent[0])
@@ -75,7 +85,7 @@ func (m *merger) remember(message Message) {
 
 // catchUp delivers the history that is new, and passes the gap on unless the history is all that was missing.
 func (m *merger) catchUp(ctx context.Context, gap frame) error {
-	missed := m.needsGap
+	missed, newest := m.needsGap, m.newest
 	if m.started {
 		// A gap after the connection's position concerns no ordinary group messages, but may concern presence.
 		missed = missed || gap.After == "" || m.options.OnPresence != nil
@@ -96,7 +106,9 @@ func (m *merger) catchUp(ctx context.Context, gap frame) error {
 			if !m.started {
 				m.subscription.holdBefore(stored.Seq)
 			}
-			if m.started && m.subscription.client.isOwn(stored) { // the application has shown its own line already
+			if m.started && newest.restoredBefore(stored.StoredMessage) {
+				missed = true // the store may have lost newer lines
+			} else if m.started && m.subscription.client.isOwn(stored) { // the application has shown its own line already
 				m.remember(stored.Message)
 			} else if err := m.deliver(ctx, stored.Message); err != nil {
 				m.needsGap = missed

@@ -122,3 +122,28 @@ func TestHistoryStaysInOrderAfterARemoval(t *testing.T) {
 		same(t, r.all(), "1", "removed", "2", "3", "groups")
 	})
 }
+
+func TestRestoreRepeatsNoLineOfALongRoom(t *testing.T) {
+	const lines, restoredFrom = seenMax + 200, 5000
+	inWorld(t, Options{OnMessage: func(context.Context, Message) error { return nil }}, func(w *world) {
+		l, got := w.line(), 0
+		l.hello("")
+		w.Subscribe("room", SubscriptionOptions{History: true, OnMessage: func(context.Context, Message) error { got++; return nil }})
+		l.answer()
+		serve := func(firstSeq, count int) {
+			var c command
+			json.Unmarshal([]byte(l.commands()[0]), &c)
+			var messages []string
+			for i := range count {
+				messages = append(messages, fmt.Sprintf(`{"seq":%d,"id":"m%d","time":%d,"data":0}`, firstSeq+i, i, 1+i/7))
+			}
+			l.say(fmt.Sprintf(`{"type":"history","ref":%d,"messages":[%s]}`, c.Ref, strings.Join(messages, ",")))
+		}
+		serve(1, lines)
+		l.say(storedGap)
+		serve(restoredFrom, lines+1)
+		if got != lines+1 {
+			t.Errorf("got %d lines, want %d", got, lines+1)
+		}
+	})
+}

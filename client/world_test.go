@@ -79,6 +79,9 @@ func (w *world) RoundTrip(r *http.Request) (*http.Response, error) {
 	if r.Method == http.MethodPost {
 		defer w.mu.Unlock()
 		body, _ := io.ReadAll(r.Body)
+		if r.Header.Get("Content-Type") != "text/plain; charset=utf-8" { // the handler in the guide reads nothing else
+			w.t.Errorf("a report has the headers %v", r.Header)
+		}
 		w.reports = append(w.reports, r.URL.String()+" "+string(body))
 		return &http.Response{StatusCode: http.StatusOK, Body: http.NoBody}, nil
 	}
@@ -120,7 +123,7 @@ func (e *end) read() {
 	in := bufio.NewReader(e.conn)
 	for {
 		h, err := ws.ReadHeader(in)
-		text := make([]byte, min(h.Length, 1<<16))
+		text := make([]byte, min(h.Length, 1<<20))
 		if err == nil {
 			_, err = io.ReadFull(in, text)
 			ws.Cipher(text, h.Mask, 0)

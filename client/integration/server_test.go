@@ -145,9 +145,15 @@ func TestTokensOfANode(t *testing.T) {
 	if err := <-ended; err != nil || opened.Load() == 0 {
 		t.Errorf("Run returned %v after %d connections", err, opened.Load())
 	}
-	_, ended = run(t, client.New("http://"+n.Client()+"/connect", client.Options{Token: func(context.Context) (string, error) { return "no.token", nil }}))
-	if e, ok := errors.AsType[*client.CloseError](<-ended); !ok || e.Code != 4000 {
-		t.Errorf("Run returned %v", e)
+	refusals := make(chan error, 100)
+	run(t, client.New("http://"+n.Client()+"/connect", client.Options{
+		Token:   func(context.Context) (string, error) { return "no.token", nil },
+		OnError: func(err error) { refusals <- err },
+	}))
+	for range 2 {
+		if e, ok := errors.AsType[*client.CloseError](<-refusals); !ok || e.Code != 4000 {
+			t.Errorf("OnError got %v", e)
+		}
 	}
 }
 
