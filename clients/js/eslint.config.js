@@ -18,4 +18,5 @@ export default tseslint.config(
       "@typescript-eslint/no-non-null-assertion": "off",
     },
   },
+  { files: ["test/released/**"], rules: { "@typescript-eslint/no-deprecated": "off" } }, // programs of the last release
 );

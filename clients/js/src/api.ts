@@ -3,7 +3,7 @@
 /**
  * - `connecting`: on the way, `open`: messages arrive,
  * - `waiting`: for the next attempt, which comes by itself,
- * - `closed`: for good, since the node has said so, there is no token or cookie, or the user has changed.
+ * - `closed`: for good, since a back end has disconnected or banned the user, there is no token or cookie, or the user has changed.
  */
 export type State = "connecting" | "open" | "waiting" | "closed";
 
@@ -78,8 +78,9 @@ export interface Options {
   /**
    * Gets a token, for the first connection and whenever the last one has ended or is about to.
    * What it throws is tried again later; `null` means that there will be none: the user has left.
+   * If `refused` is true, the last token will not do, so bypass any cache.
    */
-  token?(signal: AbortSignal): string | null | Promise<string | null>;
+  token?(signal: AbortSignal, refused?: boolean): string | null | Promise<string | null>;
   /**
    * Takes the place of `token` if the token is in a cookie. It has your back end set a new cookie, before the first
    * connection and whenever the node has refused the last one. What it throws is tried again later; `false` means
@@ -91,11 +92,11 @@ export interface Options {
   onGap?(gap: Gap): unknown;
   onPresence?(presence: Presence): unknown;
   /**
-   * Receives the errors that belong to no call and leave the connection open, such as a group of the
-   * token that was not joined or a token that could not be renewed. The default is `console.error`.
+   * Receives the errors that belong to no call or that the client retries, such as a refused login, a group
+   * that was not joined, or a token that could not be renewed. The default is `console.error`.
    */
   onError?(error: PushError): void;
-  /** Called at once when the state changes; not for `close()`. Without it, a final refusal goes to `onError`, with the code `closed`. */
+  /** Called at once when the state changes; not for `close()`. Without it, a ban goes to `onError`, with the code `closed`. */
   onState?(state: State, why?: Why): void;
   /**
    * Gives each subscription, and the connection's own handlers, a queue of their own. A slow or hanging handler then
@@ -135,6 +136,7 @@ export interface Subscription {
 /** The part of a WebSocket that is used. */
 export type SocketClass = new (url: string, protocols: string[]) => {
   /* eslint-disable @typescript-eslint/no-explicit-any -- event types differ between browsers and modules */
+  onopen?: ((event: any) => void) | null;
   onmessage: ((event: any) => void) | null;
   onclose: ((event: any) => void) | null;
   onerror: ((event: any) => void) | null;
@@ -151,7 +153,7 @@ export interface Connection {
   /**
    * Joins a group, and resumes it after each reconnect. Resolves when messages to the group arrive, so
    * fetch the earlier state then. Rejects with a `PushError` if even a new token does not allow the
-   * group, if joining it needs a WebSocket and there is none, or if the connection is closed.
+   * group, if its name is invalid, or if the connection is closed. Other refusals go to `onError`, and are retried.
    */
   readonly bind: (group: string) => Promise<void>;
   /** Undoes `bind`. Subscriptions to the group continue. */

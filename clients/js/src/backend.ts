@@ -185,10 +185,10 @@ export interface ServerApi {
   readonly members: (group: string, after?: string) => Promise<Members>;
   readonly addMember: (group: string, user: string) => Promise<Moved>;
   readonly removeMember: (group: string, user: string) => Promise<Moved>;
-  /** These three return the groups to which the user has a durable subscription. */
+  /** These three return the groups to which the user has a durable subscription. Repeat a change if the list has `unanswered_nodes`. */
   readonly follows: (user: string) => Promise<string[]>;
-  readonly follow: (user: string, group: string) => Promise<string[]>;
-  readonly unfollow: (user: string, group: string) => Promise<string[]>;
+  readonly follow: (user: string, group: string) => Promise<string[] & Coverage>;
+  readonly unfollow: (user: string, group: string) => Promise<string[] & Coverage>;
   /** Returns the stored messages after a `seq` that the user has not acknowledged. */
   readonly userMessages: (user: string, after?: number) => Promise<Messages>;
   readonly groupMessages: (group: string, after?: number) => Promise<Messages>;
@@ -205,16 +205,8 @@ export interface ServerApi {
   readonly changeJob: (id: string, change: { state?: "running" | "paused" | "cancelled"; rate?: number }) => Promise<Job>;
   /** Returns the addresses to which a user should connect, in the order in which to try them. */
   readonly dispatch: (user: string) => Promise<string[]>;
-}
-
-/** Further calls. It is a type of its own, so that existing implementations of `ServerApi` stay complete. */
-export interface FullServerApi extends ServerApi {
-  /** `follow` or `unfollow` with the whole response, which names the nodes that may not have applied the change. */
+  /** `follow` or `unfollow` with the response as an object. */
   readonly setFollow: (user: string, group: string, follow: boolean) => Promise<Followed>;
-}
-
-/** The calls that take something back, and `followAll`. They are a type of their own for the same reason. */
-export interface RevokingServerApi extends FullServerApi {
   /** Says that a user's rights have changed. The nodes refuse the user's earlier tokens, and the user's clients reconnect with new ones. */
   readonly revokeTokens: (user: string) => Promise<Kicked>;
   /** Undoes `revokeTokens`. */
@@ -229,10 +221,6 @@ export interface RevokingServerApi extends FullServerApi {
   readonly wiped: () => Promise<Wiped>;
   /** Makes a user follow up to 256 further groups in one write. It adds all of them, or none. */
   readonly followAll: (user: string, groups: string[]) => Promise<Followed>;
-}
-
-/** The call for clients with a `reportUrl`. It is a type of its own for the same reason. */
-export interface ReportingServerApi extends RevokingServerApi {
   /**
    * Forwards the body of a request to `reportUrl`. `user` is whom your own session names; a report without a user can
    * raise only a notice. It never rejects, and resolves to whether a node has counted the report. While 16 calls are
@@ -240,6 +228,13 @@ export interface ReportingServerApi extends RevokingServerApi {
    */
   readonly report: (user: string | undefined, body: string) => Promise<boolean>;
 }
+
+/** @deprecated Use `ServerApi`. */
+export type FullServerApi = ServerApi;
+/** @deprecated Use `ServerApi`. */
+export type RevokingServerApi = ServerApi;
+/** @deprecated Use `ServerApi`. */
+export type ReportingServerApi = ServerApi;
 
 const timeoutMs = 30_000; // of one request
 const reportsMax = 16; // that are forwarded at once
@@ -255,7 +250,7 @@ function neverSent(error: unknown): boolean {
  * @param nodes addresses of the server API, such as `http://127.0.0.1:7401`. After a failure, the next address is used.
  * The failed call is repeated there if it only reads, or if it has not reached a node.
  */
-export function serverApi(nodes: string | string[], options: Options = {}): ReportingServerApi {
+export function serverApi(nodes: string | string[], options: Options = {}): ServerApi {
   const addresses = [nodes].flat().map(node => node.replace(/\/+$/, ""));
   let current = 0;
   let reports = 0;
@@ -285,6 +280,7 @@ export function serverApi(nodes: string | string[], options: Options = {}): Repo
     const token = typeof options.token === "function" ? await options.token() : options.token;
     const response = await send(`/v1/${path.map(encodeURIComponent).join("/")}${search && "?"}${search}`, {
       method,
+      cache: "no-store", // Next.js would otherwise answer from its cache
       headers: { "content-type": "application/json", ...token && { authorization: "Bearer " + token } },
       // An undefined target is sent as null, which the node refuses. Without the field it would send to everybody.
       body: body && JSON.stringify({ ...body, ...Object.fromEntries(Object.entries(body).filter(([name, value]) => value === undefined && /^(users?|groups?|app)$/.test(name)).map(([name]) => [name, null])) }),
@@ -307,7 +303,11 @@ export function serverApi(nodes: string | string[], options: Options = {}): Repo
     }
   }
 
-  const follows = async (method: string, ...path: string[]): Promise<string[]> => (await call<{ groups: string[] }>(method, path)).groups;
+  async function follows(method: string, ...path: string[]): Promise<string[] & Coverage> {
+    const { groups, unanswered, unanswered_nodes } = await call<Followed>(method, path);
+    return Object.assign(groups, unanswered && { unanswered }, unanswered_nodes && { unanswered_nodes });
+  }
+
   return {
     report,
     broadcast: message => call("POST", ["broadcast"], {}, message),

@@ -1,9 +1,10 @@
 import { backoffMs } from "./backoff.js";
-import { failure, rethrow } from "./errors.js";
+import { claimsOf } from "./claims.js";
+import { errorOf, rethrow } from "./errors.js";
 import { Groups } from "./groups.js";
 import { newInbox, type Inbox } from "./inbox.js";
 import type { Connection, Options, State, Subscription, SubscriptionOptions, Why } from "./api.js";
-import { openSocket, request, type Ask, type Events, type Extension, type Frame, type Tell } from "./lines.js";
+import { openSocket, request, targetOf, type Ask, type Events, type Extension, type Frame, type Tell } from "./lines.js";
 import { coversStore } from "./position.js";
 
 const steadyMs = 5000; // open for so long, a connection counts as good
@@ -21,15 +22,6 @@ const foreverMs = 2e9; // nearly the longest timer
 /** A token whose `nbf` is still ahead will work later, while a new token would be just as early. */
 const early = (reason = ""): boolean => /\bnbf\b/.test(reason);
 
-/** Returns the `sub` claim of a JWT without verifying it. */
-function subjectOf(token: string): unknown {
-  try {
-    return (JSON.parse(atob((token.split(".") as [string, string])[1].replace(/-/g, "+").replace(/_/g, "/"))) as { sub?: unknown }).sub;
-  } catch {
-    return undefined; // the node reports a malformed token
-  }
-}
-
 /** The answer to a command that could not be sent, or whose connection ended first. */
 const unsent = (code: string): Frame => ({ code, message: code.replace("_", " ") });
 
@@ -41,6 +33,7 @@ type Window = Partial<Pick<EventTarget, "addEventListener">> & {
   document?: { hidden: boolean };
   navigator?: { onLine?: boolean; userAgent?: string; connection?: { type?: string } };
   WebSocket?: Options["WebSocket"];
+  chrome?: { runtime?: { id?: string } };
 };
 const page = globalThis as Window;
 
@@ -74,6 +67,8 @@ export class Client implements Connection {
   #pos: string; // of the newest frame
   #acked: string; // position up to which the node knows that messages were handled
   #token?: string; // empty if it is in a cookie that refreshCookie has set
+  #last?: string; // the newest token, even after its refusal
+  #refused = false; // the next call of token() must not return it again
   #subject: unknown; // of the first token
   #recipient?: string; // the user of the messages so far
   #fresh = false; // the token has not served yet
@@ -94,7 +89,6 @@ export class Client implements Connection {
   #socketMs = 10_000; // until a WebSocket is tried in place of a working request; doubles with each try
   #buffered = false; // streams do not arrive before their end
   #polled = false; // the last open connection used polls
-  #bySocket = false; // or a WebSocket
 
   constructor(url: string, options: Partial<Options> & Extension) {
     // Only a relative URL needs the URL class, which is incomplete in React Native.
@@ -111,6 +105,7 @@ export class Client implements Connection {
       refresh: this.#refresh,
       reconnect: this.#reconnect,
       hasMissed: this.#hasMissed,
+      report: this.#report,
     });
     for (const sign of signs) page.addEventListener?.(sign, this.#sign, { signal: this.#life.signal });
     page.addEventListener?.("securitypolicyviolation", event => {
@@ -131,8 +126,8 @@ export class Client implements Connection {
   readonly subscribe = (group: string, options: SubscriptionOptions): Subscription => this.#groups.subscribe(group, options);
 
   readonly up = async (data: unknown): Promise<void> => {
-    const { code, message } = await this.#ask({ type: "up", data });
-    if (code) throw failure(String(code), String(message));
+    const answer = await this.#ask({ type: "up", data });
+    if (answer.code) throw errorOf(answer);
   };
 
   readonly check = (): void => {
@@ -176,14 +171,13 @@ export class Client implements Connection {
     }
   }
 
-  #report({ code, message, reason }: Frame): void {
-    const error = Object.assign(failure(String(code), String(message)), reason && { reason });
+  readonly #report = (refusal: Frame): void => {
     try {
-      (this.#options.onError ?? console.error)(error);
+      (this.#options.onError ?? console.error)(errorOf(refusal));
     } catch (thrown) {
       rethrow(thrown);
     }
-  }
+  };
 
   /** Tells the nodes that the user is not served. A report has nothing of the application's data. */
   readonly #tell: Tell = (stage, reason, waited = 0) => {
@@ -229,9 +223,10 @@ export class Client implements Connection {
   }
 
   /** Replaces the request, because its groups have changed. Calls in the same turn share the new request. */
-  readonly #reconnect = (newToken?: boolean): void => {
+  readonly #reconnect = (newToken?: boolean, refused = false): void => {
     if (this.state !== "open" && this.state !== "connecting") return;
     if (newToken) this.#token = undefined;
+    this.#refused ||= refused;
     this.#hangUp();
     this.#after(Timer.attempt, 0, this.#attempt);
     this.#set("connecting");
@@ -250,7 +245,7 @@ export class Client implements Connection {
       this.#down ||= Date.now();
       this.#stage = "token";
       const renews = this.#token === undefined && (this.#options.token ?? this.#options.refreshCookie);
-      if (!renews || await this.#renew(signal)) this.#open(signal);
+      if (!renews || await this.#renew(signal)) await this.#open(signal);
     } catch (error) {
       if (signal.aborted) return;
       this.#token = undefined; // it may be what no line takes
@@ -268,7 +263,7 @@ export class Client implements Connection {
 
   /** Gets a new token or cookie; false if there is none or it comes too late. */
   async #renew(signal: AbortSignal): Promise<boolean> {
-    const token = (await this.#options.token?.(signal))?.trim() ?? ""; // a newline is not allowed in a WebSocket's subprotocol
+    const token = (await this.#options.token?.(signal, this.#refused))?.trim() ?? ""; // a newline is not allowed in a WebSocket's subprotocol
     const loggedIn = this.#options.token ? token : await this.#options.refreshCookie?.(signal) !== false;
     if (signal.aborted) return false;
     if (!loggedIn) {
@@ -276,17 +271,18 @@ export class Client implements Connection {
       return false;
     }
     if (token.startsWith("<")) throw new Error("the token function returned HTML");
-    const subject = subjectOf(token);
+    const subject = claimsOf(token).sub;
     this.#subject ??= subject;
     if (subject && subject !== this.#subject) {
       this.#end({ reason: "user changed" });
       return false;
     }
-    this.#token = token;
+    this.#refused = token === this.#last; // it comes from a cache
+    this.#token = this.#last = token;
     return this.#fresh = true;
   }
 
-  #open(signal: AbortSignal): void {
+  async #open(signal: AbortSignal): Promise<void> {
     const on: Events = {
       frame: frame => { if (!signal.aborted) this.#frame(frame); },
       end: (code, reason, pause) => { if (!signal.aborted) this.#lost(code, this.#said || reason, this.#said ? this.#advice : pause); },
@@ -296,21 +292,25 @@ export class Client implements Connection {
     this.#byRequest = !this.#socket || this.#shut > (this.#blocked ? 0 : 1);
     if (Date.now() > this.#until) this.#urls = [];
     this.#at = this.#urls[0] ?? this.#home;
-    if (!this.#urls.length && this.#home.endsWith("/v1/dispatch")) void this.#dispatch(signal, on);
-    else if (!this.#socket || this.#byRequest) void this.#request(signal, on);
-    else this.#send = openSocket(this.#socket, this.#address(), this.#token, signal, on);
-  }
-
-  /** Asks where to connect, and does. */
-  async #dispatch(signal: AbortSignal, on: Events): Promise<void> {
-    const frame = (answer: Frame): void => { this.#steer(answer); };
-    await request(this.#fetch, this.#address(), this.#token, signal, { ...on, frame });
-    try {
-      if (this.#urls.length && !signal.aborted) this.#open(signal);
-      else on.end(1006, "no address");
-    } catch (error) {
-      on.end(1006, String(error));
+    if (!this.#urls.length && this.#home.endsWith("/v1/dispatch")) {
+      await request(this.#fetch, [this.#address()], this.#token, signal, { ...on, frame: answer => { this.#steer(answer); } });
+      if (!this.#urls.length) on.end(1006, "no address");
+      if (!signal.aborted) await this.#open(signal);
+      return;
     }
+    let poll = this.#byRequest && this.#buffered ? 1 : 0; // seconds; the first one shows whether it gets through
+    do {
+      await this.#options.prepare?.(this.#byRequest, poll);
+      if (signal.aborted) return;
+      const target = targetOf(this.#address(poll), this.#groups.parameters(this.#byRequest));
+      if (this.#socket && !this.#byRequest) {
+        this.#send = openSocket(this.#socket, target, this.#token, signal, on);
+        return;
+      }
+      await request(this.#fetch, target, this.#token, signal, on);
+      poll &&= Math.ceil(this.#pingMs / 1000);
+    } while (poll && this.#opened && signal === this.#line.signal);
+    on.end(1006, "the response ended");
   }
 
   /** Notes where to go next. A token that went by TLS goes nowhere without. */
@@ -319,29 +319,24 @@ export class Client implements Connection {
     this.#until = Date.now() + ttl_ms;
   }
 
-  async #request(signal: AbortSignal, on: Events): Promise<void> {
-    let poll = this.#buffered ? 1 : 0; // seconds; the first one shows whether it gets through
-    do {
-      await request(this.#fetch, this.#address(poll), this.#token, signal, on);
-      poll &&= Math.ceil(this.#pingMs / 1000);
-    } while (poll && this.#opened && !signal.aborted);
-    on.end(1006, "the response ended");
-  }
-
   #address(poll?: number): string {
-    const network = page.navigator?.connection?.type ?? "other";
-    // A position acknowledges the messages before it, so say when handlers have not finished them.
-    const own = { resume: 1, reports: 1, ping: "text", network, last: this.#pos, ...this.pos !== this.#pos && { ack: 0 }, ...poll && { poll } };
-    const more = this.#groups.parameters(this.#byRequest);
-    if (!this.#options.onMessage) more.push("tries=0"); // messages that reach no handler must not be parked
-    return this.#url(own, more);
+    return this.#url({
+      resume: 1,
+      reports: 1,
+      ping: "text",
+      // A network asks for adaptive heartbeats, but Chrome stops an extension's worker after 30 s without a message.
+      ...!page.chrome?.runtime?.id && { network: page.navigator?.connection?.type ?? "other" },
+      last: this.#pos,
+      ...this.pos !== this.#pos && { ack: 0 }, // a position acknowledges the messages before it, but handlers have not finished them
+      ...poll && { poll },
+      ...!this.#options.onMessage && { tries: 0 }, // messages that reach no handler must not be parked
+    });
   }
 
-  #url(own: Record<string, string | number>, more: string[] = []): string {
+  #url(own: Record<string, string | number>): string {
     return `${this.#at}?${[
       ...this.#query.filter(parameter => !(parameter.replace(/=.*/, "") in own)),
       ...Object.entries(own).map(([name, value]) => `${name}=${encodeURIComponent(value)}`),
-      ...more,
     ].join("&")}`;
   }
 
@@ -393,7 +388,6 @@ export class Client implements Connection {
     if (this.#blocked) this.#after(Timer.attempt, this.#socketMs * (1 + Math.random()), this.#trySocket);
     else this.#stop(Timer.attempt);
     this.#polled = this.#byRequest && this.#buffered;
-    this.#bySocket = !this.#byRequest;
     this.#listen();
     this.#renewIn(ttl_ms);
     this.#groups.connected(subscribed, refused);
@@ -427,8 +421,8 @@ export class Client implements Connection {
     if (!this.#token && this.#query.includes("guest=1")) return; // the node keeps nothing for a guest
     if (this.#send) {
       this.#send({ type: "ack", pos: this.pos });
-    } else if (coversStore(this.pos)) { // a node of release 0.6.0 or earlier takes this for a short poll
-      void this.#askByRequest({ last: this.pos, poll: 1, ack: "only" }).then(({ code }) => {
+    } else if (coversStore(this.pos)) {
+      void this.#askByRequest({ last: this.pos, ack: "only" }).then(({ code }) => {
         if (code) this.#acked = ""; // the next heartbeat tries again
       });
     }
@@ -447,7 +441,7 @@ export class Client implements Connection {
   async #askByRequest(parameters: Record<string, string | number>): Promise<Frame> {
     let answer: Frame = {};
     const limit = (AbortSignal as Partial<typeof AbortSignal>).timeout?.(requestMs); // React Native may lack it
-    await request((address, init) => this.#fetch(address, { ...init, keepalive: true }), this.#url({ ...parameters, tries: 0 }), this.#token, limit, {
+    await request((address, init) => this.#fetch(address, { ...init, keepalive: true }), [this.#url({ ...parameters, tries: 0 })], this.#token, limit, {
       frame: frame => { if (frame.ref) answer = frame; },
       end: code => { answer = { code }; },
     });
@@ -480,27 +474,31 @@ export class Client implements Connection {
     const margin = Math.min(ttl / 2, 30_000 * (1 + Math.random()));
     const attempt = (): void => {
       this.#after(Timer.token, 5000, attempt); // unless this login succeeds
-      void this.#login();
+      void this.#refresh(false);
     };
     this.#after(Timer.token, ttl - margin, attempt);
   }
 
-  /** Logs in with a new token, which may have more rights. Callers at the same time share the token. */
-  readonly #refresh = async (): Promise<boolean> => {
+  /** Logs in with a new token, which may have more rights. Callers at the same time share one request for it. */
+  readonly #refresh = async (refused: boolean): Promise<boolean> => {
     if (!this.#options.token) return false;
     await (this.#refreshing ??= new Promise<void>(resolve => {
-      const done = this.#await(++this.#commands, () => { resolve(); });
+      const request = new AbortController();
+      const done = this.#await(++this.#commands, () => {
+        request.abort();
+        resolve();
+      });
+      this.#refused ||= refused;
       this.#after(Timer.refresh, refreshMs, done);
-      void this.#login().then(done);
+      void this.#login(request.signal).then(done);
     }).then(() => { this.#refreshing = undefined; }));
     return true;
   };
 
-  async #login(): Promise<void> {
-    const { signal } = this.#line;
+  async #login(signal: AbortSignal): Promise<void> {
     let answer: Frame;
     try {
-      if (!this.#early && !await this.#renew(signal)) return;
+      if (!this.#early && (!await this.#renew(signal) || this.#refused)) return;
       answer = await this.#ask({ type: "login", token: this.#token });
     } catch (error) {
       answer = { code: "token", message: `no new token: ${error}` };
@@ -508,6 +506,7 @@ export class Client implements Connection {
     if (signal.aborted) return;
     this.#early = early(answer.message);
     if (answer.code) {
+      this.#refused = true;
       this.#report(answer);
       return;
     }
@@ -543,9 +542,9 @@ export class Client implements Connection {
     return done;
   }
 
-  /** The line has ended: comes back after a while, unless the node says not to. */
+  /** The line has ended: comes back after a while, unless a back end has sent the user away. */
   #lost(code: number, reason: string, pause?: number): void {
-    const good = this.#steady(), fallback = this.#byRequest && !!this.#socket && !this.#opened;
+    const good = this.#steady();
     this.#shut = this.#opened || this.#byRequest || code >= 4000 ? 0 : this.#shut + 1;
     if (!this.#opened) this.#failed(code, reason);
     if (this.#blocked && this.#shut === 1 && code === 1006) pause ??= 0; // WebSockets are still blocked
@@ -556,30 +555,27 @@ export class Client implements Connection {
     } else if (this.#urls[0] === this.#at) {
       this.#urls.shift();
     }
-    if (code === 4000 && early(reason)) code = 1006;
-    // A browser deletes a cookie at its Max-Age, so a client that has had a hello takes a missing cookie for an expired one.
-    if (code === 4000 && reason.startsWith("malformed") && !this.#options.token && this.#pingMs) code = 4201;
-    const refused = this.#token !== undefined && (code === 4000 || code === 4201);
-    if (refused) this.#token = undefined;
-    if (code === 4201) this.#options.onRefused?.();
-    if (refused && !this.#fresh) {
-      void this.#attempt(); // with a new token
-      return;
-    }
-    // A request carries its origin and credentials in other headers than a WebSocket, which the node may still accept.
-    if (fallback && (code === 4000 || code === 4002) && (this.#bySocket || !this.#blocked)) {
-      if (!this.#blocked) pause = 0;
-      this.#blocked = true; // unless the next WebSocket opens
-    } else if (code >= 4000 && code < 4100) {
+    if (code === 4001) {
       this.#end({ code, reason });
       if (!this.#options.onState) this.#report({ code: "closed", message: reason });
       return;
+    }
+    const needsToken = code === 4201 || code === 4000 && !early(reason);
+    if (needsToken) this.#options.onRefused?.();
+    if (needsToken && this.#token !== undefined) {
+      this.#token = undefined;
+      this.#refused = true;
+      if (!this.#fresh) {
+        void this.#attempt(); // with a new token
+        return;
+      }
     }
     if (code >= 4100 && code < 4200) this.#tries = Math.max(this.#tries, 3);
     const offline = page.navigator?.onLine === false && offlineMs;
     const retryMs = Math.round(pause ?? (offline || Math.random() * backoffMs(++this.#tries)));
     this.#after(Timer.attempt, retryMs, this.#attempt);
-    this.#set("waiting", { code, reason, retryMs });
+    if (code >= 4000 && code < 4100 || needsToken && !good) this.#report({ code: "refused", message: reason });
+    if (this.state !== "closed") this.#set("waiting", { code, reason, retryMs }); // onError may have closed it
   }
 
   /** Reports an attempt that has failed, unless a node has refused it and so knows of it. */

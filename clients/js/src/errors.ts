@@ -1,6 +1,11 @@
 /** An error with a code that programs can branch on. */
 export const failure = (code: string, message: string): Error & { code: string } => Object.assign(new Error(message), { code });
 
+/** Returns the error for a refusal by the node or the client. */
+export function errorOf({ code, message, reason }: { code?: string | number; message?: string; reason?: string }): Error & { code: string } {
+  return Object.assign(failure(String(code), String(message)), reason && { reason });
+}
+
 /** Throws an error of the application where it is reported as uncaught, without unwinding the client. */
 export function rethrow(error: unknown): void {
   queueMicrotask(() => { throw error; });

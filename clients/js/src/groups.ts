@@ -1,11 +1,14 @@
-import { failure } from "./errors.js";
+import { backoffMs } from "./backoff.js";
+import { errorOf, failure } from "./errors.js";
 import { isCurrent, type Audience, type Inbox, type Listener } from "./inbox.js";
-import type { Subscription, SubscriptionOptions } from "./api.js";
+import type { Options, Subscription, SubscriptionOptions } from "./api.js";
 import type { Ask, Extension, Filling, Frame } from "./lines.js";
 import { coversStore, missedAfter } from "./position.js";
 
-const groupsMax = 64; // in one request
-const bytesMax = 6000; // of their parameters: a node reads 16 KiB of head, and proxies often 8 KiB of URL
+const groupsMax = 1024; // of each kind in one request
+
+/** The refusals of a group that may pass without any change in the user's rights. */
+const passing = /^(group|keys|busy|no_presence)$/;
 
 /** A GROUP@GPOS that a node accepts. A bad name would make it refuse the whole request. */
 const wellFormed = /^[^\0-\x1f\x7f-\x9f\u2028\u2029\ud800-\udfff]+@([\da-f]{16})?$/u;
@@ -14,6 +17,8 @@ interface Group {
   name: string;
   /** The subscriptions, and the connection's own listener if `bind` was called. */
   holders: Set<Listener>;
+  /** The subscriptions that came after the join, and wait for the group's last value. */
+  latecomers: Listener[];
   /** Calls that wait for the node's answer. */
   waiting: ((error?: Error) => void)[];
   /** The position of the newest frame. The next request resumes from here. */
@@ -26,8 +31,12 @@ interface Group {
   owesGap: boolean;
   /** A request without WebSocket has had the chance to join the group. */
   offered?: boolean;
-  /** The current request leaves the group out, because its subscription token is not available. */
+  /** The current request leaves the group out, because it is postponed or its subscription token is not available. */
   deferred?: boolean;
+  /** The node has refused the group for now, and the client waits before it asks again. */
+  postponed?: boolean;
+  /** Such refusals in a row. */
+  failures: number;
   /** A back end has removed the connection, and the node has not confirmed the group since. */
   removed?: boolean;
 }
@@ -36,9 +45,11 @@ interface Group {
 interface Link {
   ask: Ask;
   /** Tries to give the connection a new token, and resolves with whether to ask again. */
-  refresh(): Promise<boolean>;
+  refresh(refused: boolean): Promise<boolean>;
   /** Replaces the connection's request. */
-  reconnect(newToken?: boolean): void;
+  reconnect(newToken?: boolean, refused?: boolean): void;
+  /** Passes an error to the application. */
+  report(error: Frame): void;
   /** Resolves with false only if the node confirms that a group has no stored messages after a position. */
   hasMissed(group: string, after: number): Promise<boolean>;
 }
@@ -50,14 +61,15 @@ export class Groups {
   readonly #inbox: Inbox;
   readonly #own: Listener; // of the connection
   readonly #link: Link;
-  readonly #rooms: Extension;
+  readonly #rooms: Partial<Options> & Extension;
   #requested: Group[] = []; // by the current request, in its order
   readonly #unheld = new Set<string>(); // groups whose messages have arrived without a subscription
   readonly #refused = new Set<string>(); // the node counts the connection as unserved until it unsubscribes from these groups
   readonly #positions = new Map<string, string>(); // of broadcasts (""), and of the groups that have no subscription
+  #retry?: ReturnType<typeof setTimeout>; // of all postponed groups, so that they share a request
   #closed = false;
 
-  constructor(inbox: Inbox, handlers: SubscriptionOptions & Extension, link: Link) {
+  constructor(inbox: Inbox, handlers: Partial<Options> & Extension, link: Link) {
     this.#inbox = inbox;
     this.#own = { handlers, jobs: [], retries: new Set() };
     this.#link = link;
@@ -87,6 +99,10 @@ export class Groups {
     const after = missedAfter(stored);
     if (after && handlers.onGap && !handlers.fills) listener.hasMissed = () => this.#link.hasMissed(name, after);
     const storedPos = (): string => listener.handlers && isCurrent(listener) ? listener.jobs[0]?.turn.before ?? this.#inbox.passed : listener.stored ?? "";
+    if (group.joined && !group.removed && !group.postponed && !pos && handlers.onMessage) {
+      group.latecomers.push(listener);
+      if (group.latecomers.length === 1) this.#rejoin(group);
+    }
     const ready = this.#hold(group, listener);
     if (listener.behind) ready.then(() => {
       this.#add(Object.assign(gap, { gpos: group.received }), () => [listener]);
@@ -110,24 +126,19 @@ export class Groups {
     this.#refused.clear();
     for (const group of this.#groups.values()) {
       group.offered = byRequest;
-      group.deferred = byRequest && this.#rooms.defers?.(group.name);
-      if (group.deferred) {
-        group.owesGap ||= group.joined ?? !!group.received; // the connection's position passes its stored messages
-        continue;
-      }
-      const value = `${group.name}@${group.received}`;
-      if (!byRequest && !group.received || list.length === groupsMax || !wellFormed.test(value)) continue;
-      const parameter = "subscribe=" + encodeURIComponent(value);
-      const nameBytes = encodeURIComponent(group.name).replace(/%../g, "_").length;
-      if (nameBytes > 255 || (list.join() + parameter).length > bytesMax) continue;
-      list.push(parameter);
+      if (list.length === groupsMax || !wellFormed.test(`${group.name}@${group.received}`)) continue;
+      const name = encodeURIComponent(group.name);
+      const additions = !group.postponed && (byRequest || !!group.received) && (this.#rooms.additions?.(group.name) ?? "");
+      group.deferred = byRequest ? additions === false : group.postponed;
+      if (group.deferred) group.owesGap ||= group.joined ?? !!group.received; // the connection's position passes its stored messages
+      if (additions === false || name.replace(/%../g, "_").length > 255) continue;
+      list.push(`subscribe=${name}%40${group.received}${additions}${group.latecomers.length ? "&last_value=" + name : ""}`);
       this.#requested.push(group);
     }
     if (list.length && this.#requested.every(isJoining)) list.push("joining=1");
     if (list.length && byRequest) list.push("reasons=1");
-    for (const [name, gpos] of this.#positions.set("", this.#positions.get("") ?? "")) {
-      const parameter = "gpos=" + encodeURIComponent(`${name}@${gpos}`);
-      if (!name || (list.join() + parameter).length < bytesMax) list.push(parameter);
+    for (const [name, gpos] of [...this.#positions.set("", this.#positions.get("") ?? "")].slice(0, groupsMax)) {
+      list.push("gpos=" + encodeURIComponent(`${name}@${gpos}`));
     }
     // Only onPresence needs a gap for missed join and leave frames.
     if (!this.#everybody().some(listener => listener.handlers?.onPresence)) list.push("gaps=lost");
@@ -140,11 +151,12 @@ export class Groups {
     const joins = [], together = new Set([...this.#groups.values()].filter(group => !group.deferred));
     for (const group of together) {
       const index = this.#requested.indexOf(group), joined = subscribed?.[index];
-      const reason = Object.keys(refused).find(each => refused[each]?.includes(index)) ?? "group";
+      const reason = Object.keys(refused).find(each => refused[each]?.includes(index));
       if (nextPoll && joined === undefined && !group.received) continue; // reported at an earlier poll
       if (!joined || !group.received) {
         group.owesGap ||= group.joined ?? !!group.received;
         group.received = "";
+        group.latecomers = []; // a new member gets the last value for all its listeners
       }
       if (joined) this.#settle(group, {});
       else if (joined === 0 && group.offered) this.#settle(group, { code: "group", reason, message: `the node refused the group (${reason}); see onError` });
@@ -182,7 +194,10 @@ export class Groups {
     if (group) {
       group.received = frame.gpos ?? group.received;
       if (group.owesGap) delete frame.gpos; // a stored position must not pass the gap
-      this.#addTo([group], frame);
+      // After a gap, the last value is for all listeners.
+      const latecomers = frame.retained || frame.type === "no_last" || frame.type === "gap" ? group.latecomers.splice(0) : [];
+      if (frame.retained && latecomers.length) this.#add(frame, () => latecomers);
+      else this.#addTo([group], frame);
     } else if (frame.type === "gap" && !name) {
       // A gap after the connection's position concerns no ordinary group messages, but may concern presence and stored messages.
       this.#add(frame, () => this.#everybody().filter(listener => !frame.after || coversStore(frame.after) || listener === this.#own || listener.handlers?.onPresence));
@@ -201,11 +216,12 @@ export class Groups {
   /** Rejects the calls that wait, and all later ones. */
   close(): void {
     this.#closed = true;
+    clearTimeout(this.#retry);
     for (const group of this.#groups.values()) finish(group, failure("closed", `${group.name}: the connection is closed`));
   }
 
   #group(name: string): Group {
-    return this.#groups.get(name) ?? { name, holders: new Set(), waiting: [], received: "", handed: "", owesGap: false };
+    return this.#groups.get(name) ?? { name, holders: new Set(), latecomers: [], waiting: [], failures: 0, received: "", handed: "", owesGap: false };
   }
 
   #wanted(group: Group): boolean {
@@ -246,25 +262,48 @@ export class Groups {
 
   /** Resolves with the code of the error, if there is one. */
   async #join(group: Group): Promise<Frame["code"]> {
-    const last = this.#unheld.delete(group.name); // the node sends a member the last value only on request
+    const last = this.#unheld.delete(group.name) || !!group.latecomers.length; // the node sends a member the last value only on request
     const bind = (): Promise<Frame> => this.#link.ask({ type: "bind", group: group.name, resume: true, ...last && { last } });
     let answer = await bind();
     // After a removal, only the application may ask for the group again.
     if (this.#wanted(group) && (answer.code === "forbidden" || group.waiting.length && answer.reason === "removed")) {
       group.owesGap ||= !!group.joined;
-      if (await this.#link.refresh() && this.#wanted(group)) answer = await bind();
+      if (await this.#link.refresh(true) && this.#wanted(group)) answer = await bind();
     }
     if (answer.code === "no_connection" || !this.#wanted(group)) return answer.code;
     if (answer.code === "no_websocket" && !group.offered) {
-      this.#link.reconnect(true); // a request cannot ask twice, so it takes a new token at once
+      this.#link.reconnect(true, !!group.failures); // a request cannot ask twice, so it takes a new token at once
       return "no_connection";
     }
     this.#settle(group, answer);
     return answer.code;
   }
 
+  /** Joins a group again. Without a WebSocket, that takes a new request. */
+  #rejoin(group: Group): void {
+    group.postponed = group.deferred = group.offered = false;
+    void this.#reportMissed([this.#join(group)], [group]);
+  }
+
+  #postpone(group: Group, refusal: Frame): void {
+    group.postponed = true;
+    group.owesGap ||= !!group.joined;
+    group.failures++;
+    this.#retry ??= setTimeout(() => {
+      this.#retry = undefined;
+      for (const each of this.#groups.values()) if (each.postponed) this.#rejoin(each);
+    }, backoffMs(group.failures) * (1 + Math.random()) / 2);
+    if (!group.offered) this.#link.report(refusal); // after a request, the node sends an error itself
+  }
+
   #settle(group: Group, { code, reason, message }: Frame): void {
+    const refusal = { code, reason: reason ?? String(code), message: `${group.name}: ${message}` };
+    if (code && mayPass(group, refusal.reason, this.#rooms)) {
+      this.#postpone(group, refusal);
+      return;
+    }
     if (!code) {
+      group.failures = 0;
       group.joined = true;
       group.removed = false;
     } else if (code !== "no_websocket") { // without a WebSocket, a later connection may still join it
@@ -278,13 +317,13 @@ export class Groups {
       }
       if (group.joined) this.#gap(reason === "removed" ? reason : String(code), [group]);
     }
-    finish(group, code ? Object.assign(failure(String(code), `${group.name}: ${message}`), { reason: reason ?? code }) : undefined);
+    finish(group, code ? errorOf(refusal) : undefined);
   }
 
   /** Reports one gap after the joins, so that a state that its handler fetches is not older than they are. */
   async #reportMissed(joins: Promise<Frame["code"]>[], groups: Group[]): Promise<void> {
     const codes = await Promise.all(joins);
-    const missed = groups.filter(group => group.owesGap && this.#wanted(group));
+    const missed = groups.filter(group => group.owesGap && !group.postponed && this.#wanted(group));
     // After "no_connection" the next connection reports the gap.
     if (!missed.length || codes.includes("no_connection")) return;
     this.#gap(codes.includes("no_websocket") ? "no_websocket" : "groups", missed);
@@ -314,6 +353,12 @@ export class Groups {
   }
 
   readonly #everybody: Audience = () => this.#listeners([...this.#groups.values()]);
+}
+
+/** Reports whether a refusal is not the application's decision. A request has not had a second try with a new token yet. */
+function mayPass(group: Group, cause: string, options: Partial<Options> & Extension): boolean {
+  if (cause !== "forbidden") return passing.test(cause);
+  return !!(options.onForbidden?.(group.name) || group.offered && !group.failures && options.token); // eslint-disable-line @typescript-eslint/prefer-nullish-coalescing -- these are conditions
 }
 
 /** Reports whether a group does not rely on the connection's position: it is new, or each holder has a gap of its own. */

@@ -4,7 +4,7 @@ import { eachLine, type Frame } from "./lines.js";
 const answerMs = 15_000; // a node gives up on its store after 10 s
 
 /** The parameters of a connection's request that concern its positions and subscriptions. */
-const positional = /^(resume|last|lastEventId|ack|poll|subscribe|subscription_token|members)=/;
+const positional = /^(resume|last|lastEventId|ack|poll|subscribe|subscription_token|members|last_value|body)=/;
 
 /** A request of the connection, which supplies the address and the credentials. */
 export interface Template { fetch: typeof fetch; url: string; init?: RequestInit }
@@ -25,13 +25,10 @@ export async function fetchPage({ fetch, url, init }: Template, group: string, t
   let answer: Frame = { code: "no_connection", message: "the request for the history has failed" };
   if (init?.signal?.aborted) return answer;
   const request = new AbortController(), abort = (): void => { request.abort(); };
-  const timer = setTimeout(() => {
-    if (!answer.ref) answer = { code: "no_websocket", message: "the node has sent no history over HTTP; it may run an earlier release" };
-    abort();
-  }, answerMs);
+  const timer = setTimeout(abort, answerMs);
   init?.signal?.addEventListener("abort", abort);
   try {
-    const response = await fetch(url.slice(0, start) + query.join("&"), { ...init, signal: request.signal });
+    const response = await fetch(url.slice(0, start) + query.join("&"), { ...init, method: "GET", body: undefined, signal: request.signal });
     if (response.status === 429) answer = overLimit("HTTP 429");
     await eachLine(response, line => {
       const frame = JSON.parse(line) as Frame;

@@ -2,6 +2,9 @@
 import { describe, refusal } from "./errors.js";
 import type { SocketClass } from "./api.js";
 
+const urlMax = 7500; // proxies often read 8 KiB
+const urlGroupsMax = 64; // a node of release 0.9.0 refuses a URL with more, but accepts a WebSocket with a body
+
 /** What a node sends, with the fields of all frames. */
 export interface Frame {
   type?: string;
@@ -41,6 +44,7 @@ export interface Frame {
   members?: { user: string; info?: unknown }[];
   append?: boolean;
   crowded?: boolean;
+  retained?: boolean;
 }
 
 /** Sends a command. Always resolves: with the node's answer, or with an error of the client. */
@@ -57,8 +61,12 @@ export interface Extension {
   onRefused?(): void;
   /** Returns the function that sends binds and unbinds. */
   extend?(ask: Ask, reconnect: () => void, tell: Tell): Ask;
-  /** Reports whether a request without WebSocket must leave a group out for now. */
-  defers?(group: string): boolean;
+  /** Waits briefly for the subscription tokens that the next request needs. */
+  prepare?(byRequest: boolean, pollSeconds: number): Promise<void>;
+  /** Returns the further parameters of a group, each after "&", or false if the request must leave the group out. */
+  additions?(group: string): string | false;
+  /** The node has refused a group as `forbidden`. Reports whether the application had given a token for it. */
+  onForbidden?(group: string): boolean;
   /** Reports whether a join of a group waits for a subscription token. */
   needsToken?(group: string): boolean;
 }
@@ -81,9 +89,19 @@ export interface Events {
   end(code: number, reason: string, pause?: number): void;
 }
 
+/** A URL, and the parameters that do not fit into it. */
+export type Target = [url: string, body?: string];
+
+/** Puts the parameters of groups into the URL if they fit, and otherwise into the body. */
+export function targetOf(url: string, groups: string[]): Target {
+  const text = groups.join("&");
+  return groups.length > urlGroupsMax || url.length + text.length > urlMax ? [url + "&body=1", text] : [url + "&" + text];
+}
+
 /** Opens a WebSocket until the signal; returns how to send a command. */
-export function openSocket(Socket: SocketClass, url: string, token: string | undefined, signal: AbortSignal, on: Events): (command: object) => void {
+export function openSocket(Socket: SocketClass, [url, body]: Target, token: string | undefined, signal: AbortSignal, on: Events): (command: object) => void {
   const socket = new Socket(url.replace(/^http/, "ws"), token ? ["push.v1", "push.token." + token] : ["push.v1"]);
+  if (body) socket.onopen = () => { socket.send(body); };
   socket.onmessage = (event: { data: string }) => {
     try {
       on.frame(JSON.parse(event.data) as Frame);
@@ -98,9 +116,9 @@ export function openSocket(Socket: SocketClass, url: string, token: string | und
 }
 
 /** Reads the answer to a request until its end or the signal. */
-export async function request(fetch: typeof globalThis.fetch, url: string, token: string | undefined, signal: AbortSignal | undefined, on: Events): Promise<void> {
+export async function request(fetch: typeof globalThis.fetch, [url, body]: Target, token: string | undefined, signal: AbortSignal | undefined, on: Events): Promise<void> {
   try {
-    const answer = await fetch(url, { signal, headers: token ? { authorization: "Bearer " + token } : {} });
+    const answer = await fetch(url, { signal, headers: token ? { authorization: "Bearer " + token } : {}, ...body && { method: "POST", body } });
     if (answer.ok) {
       await eachLine(answer, line => { on.frame(JSON.parse(line) as Frame); });
       return;

@@ -221,7 +221,7 @@ class Sender {
       : isolated && mayLeave ? "the node does not reach the rest of the fleet"
       : undefined;
     if (!code) message.earlier = result;
-    if (!retry) this.#settle(message, code ? failure(code, String(error)) : checkStored(result, message));
+    if (!retry) this.#settle(message, code ? failure(code, String(error)) : result);
     return retry;
   }
 
@@ -294,11 +294,4 @@ function withEarlier({ delivered = 0, dropped = {}, ...rest }: Partial<Result>, 
   if (again) add(store ? "stored" : "delivered", duplicate - served - kept - stored);
   const left = again ? others : dropped;
   return Object.keys(left).length ? { ...result, dropped: left } : result;
-}
-
-/** A node of release 0.8.0 without a store sends the message unstored. A duplicate says nothing about the first message with its id. */
-function checkStored(result: Result, message: Waiting): Result | Error {
-  return message.store && !result.stored && !result.dropped?.["duplicate"]
-    ? failure("no_inbox", "the message was not stored, because the fleet has no message store: start a node with --inbox 1")
-    : result;
 }

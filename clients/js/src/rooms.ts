@@ -1,17 +1,19 @@
 // Rooms on top of the core: subscription tokens, member lists, publishing, and the connection's ID.
 import { failure, rethrow } from "./errors.js";
 import { fetchPage, type PageRequest, type Template } from "./history.js";
-import { connect as connectCore, type Connection, type Message, type Options, type SocketClass, type Subscription, type SubscriptionOptions } from "./index.js";
+import { connect as connectCore, type Connection, type Message, type Options, type Subscription, type SubscriptionOptions } from "./index.js";
+import { limiter } from "./limiter.js";
 import type { Ask, Continuing, Extension, Filling, Frame, Tell } from "./lines.js";
+import { RoomToken, type GetToken } from "./room-token.js";
 import { Delivered, withHistory, withMissed } from "./views.js";
 
 export { streamText, type SavedText, type TextOptions, type TextStream } from "./views.js";
 
-const reuseMs = 10_000; // of a subscription token; each long poll needs one
-const connectWaitMs = 2000; // for a subscription token, before the connection opens without its group
-const tokenWaitMs = 10_000; // for a subscription token, before it is requested again
+const connectWaitMs = 2000; // for subscription tokens, before the connection opens without their groups
+const gatherMs = 1000; // for further late tokens to share a new request
 const outageMs = 5000; // without a subscription token, before the failure is reported
-const urlMax = 7500; // proxies often read 8 KiB
+const commandsMax = 100; // in a second, apart from successful binds; a node closes the connection beyond 200 by default
+const readsMax = 4; // of history at a time; a node allows 8
 const idsMax = 32; // of earlier connections, whose own messages may still be replayed
 
 /** A user in a presence group. `info` is the `member_info` claim of their token. */
@@ -23,9 +25,10 @@ export interface Member {
 export interface RoomOptions extends SubscriptionOptions {
   /**
    * Gets a subscription token for the group, at the join and after each reconnect. The token must last 30 s or more.
-   * A failure is retried. `null` joins without a token, which ends the subscription if no other right allows the group.
+   * A failure is retried, and so is a token that the node refuses: then `refused` is true, so bypass any cache.
+   * `null` joins without a token, which ends the subscription if no other right allows the group.
    */
-  token?(): string | null | Promise<string | null>;
+  token?(signal?: AbortSignal, refused?: boolean): string | null | Promise<string | null>;
   /**
    * Receives all members of a presence group, sorted by `user`, after the join and after each change. It is called
    * at once, even while another handler runs. While the group is `crowded`, the list is empty.
@@ -68,7 +71,7 @@ export interface RoomConnection extends Connection {
 /** What the subscriptions to one group share. */
 interface Group {
   subscribers: Set<{ options: RoomOptions }>;
-  token?: { text: string | null; at: number };
+  token: RoomToken;
   /** Undefined until a list has come. */
   members?: Map<string, Member>;
   /** The list is whole, and no join or leave has been missed. */
@@ -79,6 +82,9 @@ interface Group {
 }
 
 const wantsList = (group: Group): boolean => [...group.subscribers].some(({ options }) => !!options.onMembers);
+
+/** A WebSocket's request has only the groups with a position. A group gets that from a join or from a subscriber. */
+const mayResume = (group: Group): boolean => group.token.text !== undefined || [...group.subscribers].some(({ options }) => !!options.pos);
 
 function tell(group: Group, subscribers = [...group.subscribers]): void {
   if (!group.complete || !group.members) return;
@@ -92,43 +98,23 @@ function tell(group: Group, subscribers = [...group.subscribers]): void {
   }
 }
 
+/** Returns the token function of the first subscriber that has one. */
+function sourceOf(group?: Group): GetToken | undefined {
+  const options = [...group?.subscribers ?? []].find(subscriber => !!subscriber.options.token)?.options;
+  return options && ((signal, refused) => options.token?.(signal, refused));
+}
+
+/** The token outlasts the subscriber that has supplied it. */
 async function tokenOf(group: Group): Promise<string | null | undefined> {
-  const source = [...group.subscribers].find(({ options }) => !!options.token);
-  if (source && !(group.token && Math.abs(Date.now() - group.token.at) < reuseMs)) group.token = { text: await source.options.token?.() ?? null, at: Date.now() };
-  return group.token?.text;
+  const source = sourceOf(group);
+  return source ? group.token.get(source) : group.token.text;
 }
 
-function tokenWithin(group: Group, ms: number): Promise<string | null | undefined> {
-  return new Promise((resolve, reject) => {
-    const timer = setTimeout(() => { reject(new Error(`no response within ${ms} ms`)); }, ms);
-    void tokenOf(group).then(resolve, reject).finally(() => { clearTimeout(timer); });
-  });
-}
-
-/** A WebSocket whose URL takes time to complete. Nothing is sent before the node's first frame. */
-function delayed(Socket: SocketClass, complete: (url: string) => Promise<string>): SocketClass {
-  return class {
-    onmessage: ((event: unknown) => void) | null = null;
-    onclose: ((event: unknown) => void) | null = null;
-    onerror: ((event: unknown) => void) | null = null;
-    #socket?: InstanceType<SocketClass>;
-    #closed = false;
-
-    constructor(url: string, protocols: string[]) {
-      complete(url).then(whole => {
-        if (!this.#closed) this.#socket = Object.assign(new Socket(whole, protocols), { onmessage: this.onmessage, onclose: this.onclose, onerror: this.onerror });
-      }).catch((error: unknown) => this.onclose?.({ code: 1006, reason: String(error) }));
-    }
-
-    send(text: string): void {
-      this.#socket?.send(text);
-    }
-
-    close(): void {
-      this.#closed = true;
-      this.#socket?.close();
-    }
-  };
+/** Waits until the requests for the groups' tokens have ended, but not for long. The late requests continue. */
+async function awaitTokens(groups: Group[]): Promise<void> {
+  let timer: ReturnType<typeof setTimeout> | undefined;
+  await Promise.race([Promise.allSettled(groups.map(tokenOf)), new Promise(resolve => { timer = setTimeout(resolve, connectWaitMs); })]);
+  clearTimeout(timer);
 }
 
 class Rooms {
@@ -142,47 +128,85 @@ class Rooms {
   template?: Template;
   #byRequest = false;
   #polls = false;
+  #gathering?: ReturnType<typeof setTimeout>;
   readonly #turns = new Map<string, Promise<unknown>>(); // by group: its last bind or unbind, until that is sent
+  readonly #commands = limiter(commandsMax);
+  readonly #reads = limiter(readsMax);
 
   /** @param ids of this client's connections, the newest first */
   constructor(readonly ids: string[], readonly report: (error: Error & { code: string }) => void) {}
 
-  /** Adds tokens and requests for lists to the subscriptions in a URL. */
-  async complete(url: string, byRequest: boolean): Promise<string> {
+  readonly prepare = (byRequest: boolean, pollSeconds: number): Promise<void> => {
     this.#byRequest = byRequest;
-    const poll = this.#polls = /[?&]poll=/.test(url);
-    const names = [...url.matchAll(/[?&]subscribe=([^&]*)%40/g)].map(([, name = ""]) => name);
-    const additions = await Promise.all(names.map(async name => {
-      const group = this.groups.get(decodeURIComponent(name));
-      if (!group) return "";
-      // A WebSocket can still join by a command. A poll would end at once with each list.
-      const token = await tokenWithin(group, connectWaitMs).catch((error: unknown) => {
-        if (!byRequest) return;
-        void this.#defer(decodeURIComponent(name), group);
-        throw error;
-      });
-      return (token ? `&subscription_token=${name}%40${encodeURIComponent(token)}` : "") + (wantsList(group) && !(poll && group.complete) ? `&members=${name}` : "");
-    }));
-    return additions.reduce((whole, more) => whole.length + more.length > urlMax ? whole : whole + more, url);
-  }
+    this.#polls = !!pollSeconds;
+    return awaitTokens([...this.groups.values()].filter(group => !group.deferred && (byRequest || mayResume(group))));
+  };
 
-  /** Keeps a group out of requests until its token is available, and then reconnects. */
+  /** Returns the parameters for a group's token and list. A poll would end at once with each list. */
+  readonly additions = (name: string): string | false => {
+    const group = this.groups.get(name);
+    if (!group) return "";
+    if (sourceOf(group) && !group.token.valid) {
+      if (this.#byRequest) void this.#defer(name, group); // a WebSocket joins by a command
+      return false;
+    }
+    const token = group.token.text, list = wantsList(group) && !(this.#polls && group.complete);
+    return (token ? "&subscription_token=" + encodeURIComponent(`${name}@${token}`) : "") + (list ? "&members=" + encodeURIComponent(name) : "");
+  };
+
+  /** Notes that the node has refused a group, and reports whether a subscriber can supply a better token. */
+  readonly refuse = (name: string): boolean => {
+    const group = this.groups.get(name);
+    group?.token.refuse();
+    return !!group?.token.text && !!sourceOf(group);
+  };
+
+  /** Waits for the token of a group that requests leave out, and then reconnects. */
   async #defer(name: string, group: Group): Promise<void> {
     if (group.deferred) return;
     const wanted = (): boolean => this.groups.get(name) === group;
     group.deferred = true;
     await this.#extras(name, wanted);
     group.deferred = false;
-    if (wanted() && this.#byRequest) this.reconnect();
+    if (!wanted()) return;
+    const reconnect = (): void => {
+      clearTimeout(this.#gathering);
+      this.#gathering = undefined;
+      if (this.#byRequest) this.reconnect();
+    };
+    if ([...this.groups.values()].some(other => other.deferred)) this.#gathering ??= setTimeout(reconnect, gatherMs);
+    else reconnect();
   }
 
   /** Reads a page of a group's history on any transport. */
   async history(name: string, request: PageRequest): Promise<Frame> {
-    const answer = await this.ask({ type: "history", group: name, ...request, times: true });
-    const group = this.groups.get(name);
-    if (answer.code !== "no_websocket" || !this.template || !group) return answer;
-    const token = await tokenWithin(group, connectWaitMs).catch(() => group.token?.text);
-    return fetchPage(this.template, name, token, request);
+    const release = await this.#reads();
+    try {
+      const answer = await this.#send({ type: "history", group: name, ...request, times: true }, await this.#commands());
+      const group = this.groups.get(name);
+      if (answer.code !== "no_websocket" || !this.template || !group) return answer;
+      await awaitTokens([group]);
+      return await fetchPage(this.template, name, group.token.text, request);
+    } finally {
+      release();
+    }
+  }
+
+  /** Sends a command that holds a place in `#commands`, and keeps the place for as long as the node counts the command. */
+  async #send(command: { type: string } & Record<string, unknown>, release: () => void): Promise<Frame> {
+    const answer = await this.ask(command);
+    const free = answer.code ? answer.code === "no_connection" || answer.code === "no_websocket" : command.type === "bind";
+    if (free) release();
+    else setTimeout(release, 1000);
+    return answer;
+  }
+
+  /** Forgets all groups, and aborts the requests for their tokens. */
+  close(): void {
+    for (const group of this.groups.values()) group.token.close();
+    this.groups.clear();
+    this.socket = undefined;
+    clearTimeout(this.#gathering);
   }
 
   /** Marks the lists as stale while the connection polls, so that the next poll requests them. */
@@ -202,13 +226,16 @@ class Rooms {
     if (!socket) return this.ask(command);
     const turn = Promise.resolve(this.#turns.get(name)).then(async () => {
       const more = type === "bind" ? await this.#extras(name, () => socket === this.socket) : {};
-      return { answer: socket === this.socket ? this.ask({ ...command, ...more }) : { code: "no_connection" } };
+      const release = await this.#commands();
+      if (socket === this.socket) return { answer: this.#send({ ...command, ...more, type }, release) };
+      release();
+      return { answer: { code: "no_connection" } };
     });
     this.#turns.set(name, turn);
     const { answer } = await turn;
     if (this.#turns.get(name) === turn) this.#turns.delete(name);
-    const frame = await answer, group = this.groups.get(name);
-    if (frame.code && group) group.token = undefined;
+    const frame: Frame = await answer;
+    if (frame.code === "forbidden" || frame.reason === "removed") this.refuse(name);
     return frame;
   };
 
@@ -216,9 +243,9 @@ class Rooms {
     const began = Date.now();
     for (let tries = 0, group; (group = this.groups.get(name)) && wanted(); tries++) {
       try {
-        return { token: await tokenWithin(group, tokenWaitMs), members: wantsList(group) };
+        return { token: await tokenOf(group), members: wantsList(group) };
       } catch (error) {
-        if (!wanted()) break;
+        if (!wanted() || this.groups.get(name) !== group) continue;
         this.report(failure("token", `${name}: cannot get a subscription token: ${error}`));
         if (Date.now() - began >= outageMs) this.tell("subscribe", "error", Date.now() - began);
         await new Promise(resolve => setTimeout(resolve, Math.random() * Math.min(10_000, 1000 * 2 ** tries)));
@@ -237,7 +264,7 @@ class Rooms {
       frame.type = "position"; // no handler gets it, but its position counts
     } else if (type === "gap") {
       this.expireLists();
-      if (group && frame.reason === "removed") group.token = undefined; // an invitation comes with a new one
+      if (frame.reason === "removed") group?.token.refuse(); // an invitation comes with a new one
     } else if (type === "members" && group) {
       const members = group.members = frame.append && group.members ? group.members : new Map<string, Member>();
       for (const member of frame.members ?? []) members.set(member.user, member);
@@ -264,34 +291,33 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
       rethrow(thrown);
     }
   });
-  const Socket = options.WebSocket ?? (globalThis as { WebSocket?: SocketClass }).WebSocket;
   const extended: Partial<Options> & Extension = {
     ...options,
     get onMessage() { return options.onMessage; }, // a hook's handler can come and go
     get onPresence() { return options.onPresence; },
-    WebSocket: Socket && delayed(Socket, address => rooms.complete(address, false)),
-    async fetch(address, init) {
+    fetch(address, init) {
       const send = options.fetch ?? fetch, url = address as string;
-      if (init?.keepalive) return send(url, init); // a report, or a request in place of a command
-      rooms.template = { fetch: send, url, init };
-      return send(await rooms.complete(url, true), init);
+      if (!init?.keepalive) rooms.template = { fetch: send, url, init }; // not a report, or a request in place of a command
+      return send(url, init);
     },
     // The rights behind a refused token may have changed for the subscription tokens too.
     onRefused() {
-      for (const group of rooms.groups.values()) if (group.token) group.token.at = 0;
+      for (const group of rooms.groups.values()) group.token.expire();
     },
     onState(state, why) {
       if (state !== "open") {
         rooms.socket = undefined;
         rooms.expireLists(); // the gap for a list may have been lost
       }
-      if (state === "closed") rooms.groups.clear();
+      if (state === "closed") rooms.close();
       options.onState?.(state, why);
       if (state === "closed" && why?.code && !options.onState) rooms.report(failure("closed", why.reason));
     },
     onFrame: rooms.frame,
-    defers: name => !!rooms.groups.get(name)?.deferred,
-    needsToken: name => [...rooms.groups.get(name)?.subscribers ?? []].some(({ options }) => !!options.token),
+    onForbidden: rooms.refuse,
+    prepare: rooms.prepare,
+    additions: rooms.additions,
+    needsToken: name => !!sourceOf(rooms.groups.get(name)),
     extend(ask, reconnect, tell) {
       rooms.tell = tell;
       rooms.reconnect = reconnect;
@@ -331,18 +357,21 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
   }
 
   function join(name: string, handlers: RoomOptions & Filling): Room {
-    const group = rooms.groups.get(name) ?? { subscribers: new Set() }, subscriber = { options: handlers };
+    const group = rooms.groups.get(name) ?? { subscribers: new Set(), token: new RoomToken() }, subscriber = { options: handlers };
     rooms.groups.set(name, group);
     group.subscribers.add(subscriber);
     const binds = rooms.binds(name), subscription = core.subscribe(name, handlers);
     if (handlers.onMembers && group.complete) queueMicrotask(() => { tell(group, [subscriber]); });
     // The connection may be in the group already, without this subscription's token or list.
-    const lacks = handlers.token && !group.token || handlers.onMembers && !group.members; // eslint-disable-line @typescript-eslint/prefer-nullish-coalescing -- these are conditions
+    const lacks = handlers.token && group.token.text === undefined || handlers.onMembers && !group.members; // eslint-disable-line @typescript-eslint/prefer-nullish-coalescing -- these are conditions
     if (lacks && rooms.socket && rooms.binds(name) === binds) void rooms.membership({ type: "bind", group: name }).then(({ code, message }) => {
       if (code && code !== "no_connection") rooms.report(failure(String(code), `${name}: ${message}`));
     });
     const close = (): void => {
-      if (group.subscribers.delete(subscriber) && !group.subscribers.size) rooms.groups.delete(name);
+      if (group.subscribers.delete(subscriber) && !group.subscribers.size) {
+        rooms.groups.delete(name);
+        group.token.close();
+      }
       subscription.close();
     };
     return {
@@ -367,8 +396,7 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
     get id() { return rooms.ids[0] === inheritedId ? undefined : rooms.ids[0]; },
     close() {
       closed = true;
-      rooms.socket = undefined;
-      rooms.groups.clear();
+      rooms.close();
       core.close();
     },
   };

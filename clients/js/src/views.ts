@@ -28,6 +28,7 @@ function inTurn(): (task: () => Promise<void>) => Promise<void> {
 export class Delivered {
   readonly #recent = new Map<number | string, Pick<Message, "storeSeq" | "time">>();
   #time = 0; // of the message at `after`
+  #newest = { seq: 0, time: 0 }; // of the delivered lines
   /** The position in the store up to which all lines were delivered. Later lines are among the recent messages. */
   after = 0;
   /** The history was read once. From then on, the page has shown its own lines, which the publisher sends with `except`. */
@@ -44,7 +45,17 @@ export class Delivered {
     return !!storeSeq && storeSeq <= this.after && time <= this.#time;
   }
 
+  /**
+   * Returns a test for the lines that were delivered until now, and that a restore has stored again. They have new
+   * positions but their old times. Their IDs would not do, because a room can have more lines than are remembered.
+   */
+  restored(): (line: Stored) => boolean {
+    const newest = this.#newest;
+    return ({ seq, time }) => seq > newest.seq && !!time && time < newest.time;
+  }
+
   add({ id, storeSeq, time }: Message): void {
+    if (storeSeq && time && time >= this.#newest.time) this.#newest = { seq: storeSeq, time };
     const key = id ?? storeSeq;
     if (key) this.#recent.set(key, { storeSeq, time });
     for (const [oldest, message] of this.#recent) {
@@ -81,13 +92,13 @@ export function withHistory<T extends WithHistory>(subscribe: (handlers: Subscri
     return page;
   }
 
-  async function deliverPage(page: Page): Promise<void> {
+  async function deliverPage(page: Page, isRestored?: (line: Stored) => boolean): Promise<void> {
     for (const stored of page.messages) {
       if (stopped()) return;
       const message = { ...stored, storeSeq: stored.seq };
       delivered.after ||= stored.seq - 1; // a room cannot resume from 0, for which the store reports no expired messages
       try {
-        await deliver(message);
+        if (!isRestored?.(stored)) await deliver(message);
       } catch (error) {
         failedAfter ??= delivered.after;
         failed.add(stored.seq);
@@ -116,16 +127,17 @@ export function withHistory<T extends WithHistory>(subscribe: (handlers: Subscri
   async function fill(gap: Gap & Frame): Promise<void> {
     // A gap after the connection's position concerns no ordinary group messages, but may concern presence.
     const onlyStored = !!gap.onlyStored || !!gap.after && !options.onPresence;
+    const isRestored = delivered.restored(); // the store may have lost newer lines, so such a line shows a real gap
     let report: Promise<unknown> | undefined;
     current = false;
     for (let more = true; more;) {
       const page = await readPage().catch(() => undefined);
       if (stopped()) return;
-      if (!report && (!onlyStored || owed.has(gap) || !page || lacksLines(page))) {
+      if (!report && (!onlyStored || owed.has(gap) || !page || lacksLines(page) || page.messages.some(isRestored))) {
         report = new Promise(resolve => { resolve(options.onGap?.(gap)); });
         await report.catch(() => undefined); // a failure must not keep the lines back
       }
-      if (page) await deliverPage(page);
+      if (page) await deliverPage(page, isRestored);
       more = !!page?.more;
     }
     owed.add(gap);

@@ -126,3 +126,16 @@ test("serverApi moves on to the next address, and repeats only what is safe to r
   await assert.rejects(serverApi(["http://a", "http://b"], { fetch: () => Promise.reject(refused) }).jobs(), refused);
   await assert.rejects(serverApi([]).jobs(), { code: "unreachable" });
 });
+
+test("the server API bypasses caches, and a follow names the nodes that did not respond", async () => {
+  const modes: unknown[] = [];
+  const api = serverApi("http://node", {
+    fetch(_, init) {
+      modes.push(init?.cache);
+      return Promise.resolve(Response.json({ groups: ["a"], unanswered_nodes: ["n2"] }));
+    },
+  });
+  const groups = await api.follow("ann", "a");
+  await api.members("a");
+  assert.deepEqual([[...groups], groups.unanswered_nodes, modes], [["a"], ["n2"], ["no-store", "no-store"]]);
+});

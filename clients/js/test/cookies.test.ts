@@ -32,27 +32,23 @@ test("a cookie is refreshed before the first attempt and after a refusal, but no
   await settle();
   assert.deepEqual([refreshes, w.sockets.length], [3, 4]);
   w.socket.end(4000, "auth");
-  assert.equal(w.push.state, "closed");
+  await w.next();
+  assert.equal(refreshes, 4);
 }));
 
-test("a missing cookie counts as expired, but only after a connection and without a token function", async () => {
-  const f = (options: Partial<Options>, connected: boolean, want: string): Promise<void> => inWorld(async w => {
+test("a missing cookie is tried again", async () => {
+  const f = (options: Partial<Options>): Promise<void> => inWorld(async w => {
     await w.connect(options).clock.pass(0);
-    if (connected) w.socket.hello();
-    for (let refusals = 0; refusals < 3 && w.push.state !== "closed"; refusals++) {
-      w.socket.end(4201, "expired");
-      await w.next();
+    for (let refusals = 0; refusals < 3; refusals++) {
       w.socket.say({ type: "error", code: "malformed", message: "no token" });
       w.socket.end(4000, "auth");
-      if (want === "open") await w.next();
+      await w.next();
     }
     w.socket.hello();
-    assert.equal(w.push.state, want);
+    assert.equal(w.push.state, "open");
   })();
-  await f({}, true, "open");
-  await f({ refreshCookie: () => true }, true, "open");
-  await f({}, false, "closed");
-  await f({ token: () => "t" }, true, "closed");
+  await f({});
+  await f({ refreshCookie: () => true });
 });
 
 test("a failed refresh is retried, and false ends the connection", inWorld(async w => {

@@ -153,7 +153,8 @@ test("a refused bind is repeated once with a new token", inWorld(async w => {
 }));
 
 test("a group that a renewed token takes away is reported as a gap", inWorld(async w => {
-  await w.connect({ token: () => "t" }).clock.pass(0);
+  let tokens = 0;
+  await w.connect({ token: () => `t${++tokens}` }).clock.pass(0);
   w.socket.hello({ ttl_ms: 20_000 });
   void w.push.bind("staff");
   await answer(w, { type: "ok" });
@@ -183,7 +184,7 @@ test("every call settles, with a code", inWorld(async w => {
 test("errors that belong to no call reach onError", inWorld(async w => {
   const codes: string[] = [];
   let tokens = 0;
-  await w.connect({ token: () => ++tokens === 2 ? Promise.reject(new Error("no network")) : "t", onError: e => codes.push(e.code) }).clock.pass(0);
+  await w.connect({ token: () => ++tokens === 2 ? Promise.reject(new Error("no network")) : `t${tokens}`, onError: e => codes.push(e.code) }).clock.pass(0);
   w.socket.hello({ ttl_ms: 20_000 });
   w.socket.say({ type: "error", code: "group", message: "6 of 70 groups not joined" });
   await w.clock.pass(15_000);

@@ -100,7 +100,6 @@ test("an address without the publish API is skipped, unless all are wrong", asyn
 test("a stored message that was not stored is an error with the counts", async () => {
   const send = (response: string, stored: boolean) => publisher("http://node", { fetch: () => Promise.resolve(new Response(`{"line":1,${response}}\n`)) })
     .send({ user: "ann", class: stored ? "stored" : "normal", data: 1 });
-  await assert.rejects(send('"delivered":1', true), { code: "no_inbox", result: { delivered: 1, notStored: true } });
   await assert.rejects(send('"code":"no_inbox","error":"no store"', true), { code: "no_inbox", result: { delivered: 0, notStored: true } });
   assert.deepEqual(await send('"delivered":1', false), { delivered: 1 });
   assert.equal((await send('"stored":1,"seq":7', true)).notStored, undefined);

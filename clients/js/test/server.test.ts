@@ -82,9 +82,9 @@ for (const [way, options] of Object.entries(ways)) {
     }
     assert.deepEqual(c.seen, c.seen.map((_, n) => n));
     assert.equal(c.told[0], "waiting 4201");
-    const no = client(t, node.clients, { ...options, token: () => "no.token" });
-    await until("refused", () => no.state === "closed");
-    assert.deepEqual(no.told, ["closed 4000"]);
+    const no = client(t, node.clients, { ...options, token: () => "no.token", onError: () => undefined });
+    await until("refused twice", () => no.told.length > 2);
+    assert.deepEqual(no.told.slice(0, 3), ["waiting 4000", "connecting", "waiting 4000"]);
   });
 }
 

@@ -24,7 +24,7 @@ test("messages arrive, and the next line goes on behind them", inWorld(async w =
   assert.deepEqual(w.states, [["open"], ["waiting", 1006], ["connecting"]]);
 }));
 
-test("only the node ends it for good", async t => {
+test("only a back end ends it for good", async t => {
   const f = (code: number, first: number, state: string): Promise<void> => t.test(String(code), inWorld(async w => {
     w.random = 1;
     await open(w);
@@ -39,9 +39,9 @@ test("only the node ends it for good", async t => {
       assert.ok(Math.abs(await w.next() - first) < 20);
     }
   }));
-  for (const code of [4000, 4001, 4002, 4004, 4099]) await f(code, 0, "closed");
+  await f(4001, 0, "closed");
   for (const code of [4100, 4104, 4107, 4199]) await f(code, 8000, "waiting");
-  for (const code of [1000, 1001, 1006, 1011, 1012, 3000, 4200, 4201, 4299, 4999]) await f(code, 1000, "waiting");
+  for (const code of [1000, 1001, 1006, 1011, 1012, 3000, 4000, 4002, 4004, 4099, 4200, 4201, 4299, 4999]) await f(code, 1000, "waiting");
 });
 
 test("who is closed soon after each hello comes back ever later", inWorld(async w => {
@@ -62,7 +62,8 @@ test("a node that has said why is quoted", inWorld(async w => {
   await w.connect().clock.pass(0);
   w.socket.say({ type: "error", code: "cross_origin", message: "list its origin" });
   w.socket.end(4000, "auth");
-  assert.deepEqual(w.why, { code: 4000, reason: "cross_origin: list its origin" });
+  assert.deepEqual(w.why, { code: 4000, reason: "cross_origin: list its origin", retryMs: 500 });
+  assert.deepEqual(w.errors, ["refused"]);
 }));
 
 test("a node about to stop is left when it says goodbye, which is behind all messages", inWorld(async w => {
@@ -214,4 +215,13 @@ test("too many of one address is no end", inWorld(async w => {
   w.connect({ WebSocket: undefined, fetch: () => Promise.resolve(new Response(`{"code":"address","error":"many"}`, { status: 429 })) }, "https://push.example/v1/dispatch");
   await w.clock.pass(0);
   assert.deepEqual(w.states, [["waiting", 4109]]);
+}));
+
+test("a Chrome extension asks for fixed heartbeats", inWorld(async w => {
+  await open(w);
+  assert.equal(w.socket.query.get("network"), "other");
+  Object.assign(globalThis, { chrome: { runtime: { id: "extension" } } });
+  w.socket.end();
+  await w.next().finally(() => Reflect.deleteProperty(globalThis, "chrome"));
+  assert.ok(!w.socket.query.has("network"));
 }));

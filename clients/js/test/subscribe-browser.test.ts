@@ -38,14 +38,14 @@ test("subscriptions in a browser", { ...needsNode, ...needsBrowser }, async t =>
 
   const [, example] = /```js\n([^]*?)```/.exec(readFileSync("../../docs/guides/streaming.md", "utf8"))!;
 
-  await t.test("a page streams more answers than a connection can have groups", async t => {
+  await t.test("a page leaves the group of each streamed answer", async t => {
     const texts = new Map<string, string>();
     const tab = await open(t, browser, `import { connect } from "pushfleet";
       ${example}
       const push = connect("http://${node.clients}/connect?user=dee", {});
       window.ask = id => { showAnswer(push, id, text => { document.querySelector("main").textContent = text; }); };`,
     path => texts.get(path) ?? "");
-    for (let n = 0; n < 70; n++) {
+    for (let n = 0; n < 12; n++) {
       const id = `b${n}`, start = `answer ${n}`, end = " is complete\u0003";
       const endsEarly = n % 10 === 0; // before the page has subscribed
       texts.set(`/answers/${id}`, endsEarly ? start + end : start);
@@ -106,6 +106,35 @@ test("subscriptions in a browser", { ...needsNode, ...needsBrowser }, async t =>
     await shows(tab, "closed");
     await tab.evaluate(`login("${sign("ann", 600)}")`);
     await shows(tab, "open");
+  });
+
+  await t.test("the hooks follow logouts, logins and removals", async t => {
+    const guarded = await Pushd.start(t, "--auth", "jwt", "--auth-jwt-hs256-secret-file", "SECRET");
+    const tab = await open(t, browser, `
+      import { useState } from "react";
+      import { createRoot } from "react-dom/client";
+      import { useConnection, useSubscription } from "pushfleet/react";
+      function App() {
+        const [token, login] = useState(null);
+        window.login = login;
+        const { connection, state } = useConnection("http://${guarded.clients}/connect", { token: () => token, onError() {} });
+        const { ready, error } = useSubscription(connection, "room:1", { onMessage() {} });
+        return state === "open" ? "open " + (error?.reason ?? ready) : state + " " + ready;
+      }
+      createRoot(document.querySelector("main")).render(<App />);`, () => "");
+    const login = async (user: string, sid: string): Promise<void> => {
+      await shows(tab, "closed false");
+      await tab.evaluate(`login("${sign(user, 600, { sid, iat: Date.now() / 1000 })}")`);
+      await shows(tab, "open true");
+    };
+    await login("ann", "s1");
+    await guarded.api("DELETE", "users/ann/logins/s1?bar=1h");
+    await login("ann", "s2");
+    await tab.evaluate("login(null)");
+    await guarded.api("DELETE", "users/ann/tokens");
+    await login("bob", "s3");
+    await guarded.api("DELETE", "groups/room:1/members/bob");
+    await shows(tab, "open removed");
   });
 
   await t.test("useConnection connects once refreshCookie finds a login", async t => {

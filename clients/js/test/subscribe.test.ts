@@ -78,11 +78,13 @@ test("a position waits for the handler, and so does the connection's", inWorld(a
 }));
 
 test("a request stays within its limits, and the other groups get a gap", async () => {
-  for (const [prefix, pos, want] of [["g", gpos(1), 64], ["é".repeat(100), gpos(1), 9], ["g".repeat(255), gpos(1), 0], ["\n", gpos(1), 0], ["\ud800", gpos(1), 0], ["g", "junk", 0]] as const) {
+  for (const [prefix, pos, want] of [["g", gpos(1), 1024], ["é".repeat(100), gpos(1), 1024], ["g".repeat(255), gpos(1), 0], ["\n", gpos(1), 0], ["\ud800", gpos(1), 0], ["g", "junk", 0]] as const) {
     await inWorld(async w => {
       w.connect();
-      const all = Array.from({ length: 70 }, (_, n) => record(w.push, pos, prefix + String(n)));
+      const all = Array.from({ length: 1025 }, (_, n) => record(w.push, pos, prefix + String(n)));
       await w.next();
+      w.socket.open();
+      assert.ok(w.socket.url.length < 7500);
       assert.equal(w.socket.query.getAll("subscribe").length, want);
       w.socket.hello(want ? { subscribed: Array<number>(want).fill(1) } : {});
       for (const { ref } of w.socket.sent) w.socket.say({ type: "ok", ref });

@@ -44,7 +44,7 @@ test("a new token that has ended already is replaced, but not at once", inWorld(
   }
 }));
 
-test("a new token that is refused ends it, an old one is replaced", inWorld(async w => {
+test("a refused token is replaced: an old one at once, and a new one after a delay", inWorld(async w => {
   const t = tokens();
   await w.connect({ token: () => t.token() }).clock.pass(0);
   w.socket.hello();
@@ -59,8 +59,69 @@ test("a new token that is refused ends it, an old one is replaced", inWorld(asyn
   await settle();
   assert.equal(w.socket.token, "t2");
   refuse("signature");
-  assert.equal(w.push.state, "closed");
-  assert.equal(w.why?.reason, "signature: no");
+  assert.equal(w.push.state, "waiting");
+  assert.deepEqual([w.why?.reason, w.errors], ["signature: no", ["refused"]]);
+  await w.next();
+  assert.equal(w.socket.token, "t3");
+}));
+
+/** Like the SDK of an identity provider, it returns the same token until it is told of a refusal. */
+function cache(): { hints: unknown[]; token: (signal: AbortSignal, refused?: boolean) => string } {
+  const hints: unknown[] = [];
+  let issued = 1;
+  return {
+    hints,
+    token(_, refused) {
+      hints.push(refused);
+      if (refused) issued++;
+      return `t${issued}`;
+    },
+  };
+}
+
+test("a cache learns of a refused token", inWorld(async w => {
+  const { hints, token } = cache();
+  await w.connect({ token }).clock.pass(0);
+  w.socket.hello();
+  await w.clock.pass(6000);
+  w.socket.end(4201, "expired");
+  await settle();
+  assert.deepEqual([w.socket.token, hints], ["t2", [false, true]]);
+  w.socket.hello();
+  void w.push.bind("staff");
+  w.socket.say({ type: "error", ref: w.socket.sent[0]!["ref"], code: "forbidden", message: "no" });
+  await settle();
+  assert.equal(w.socket.sent[1]!["token"], "t3");
+}));
+
+test("an unchanged token renews nothing", inWorld(async w => {
+  const { hints, token } = cache();
+  await w.connect({ token }).clock.pass(0);
+  w.socket.hello({ ttl_ms: 3600_000, ping_ms: 1e9 });
+  await w.clock.pass(3600_000 - 38_000);
+  assert.deepEqual([hints, w.socket.sent.map(command => command["token"])], [[false, false, true], ["t2"]]);
+}));
+
+test("an unchanged token that is refused is tried with backoff", inWorld(async w => {
+  await w.connect({ token: () => "t" }).clock.pass(0);
+  const waits = [];
+  for (let i = 0; i < 4; i++) {
+    w.socket.end(4201, "expired");
+    waits.push(await w.next());
+  }
+  assert.deepEqual(waits, [500, 1000, 2000, 4000]);
+}));
+
+test("a slow renewal has one request at a time", inWorld(async w => {
+  const signals: AbortSignal[] = [];
+  await w.connect({ token: signal => signals.push(signal) === 1 ? "t" : new Promise(() => undefined) }).clock.pass(0);
+  w.socket.hello({ ttl_ms: 3600_000, ping_ms: 1e9 });
+  await w.clock.pass(3600_000 - 46_000);
+  for (let second = 0; second < 45; second++) {
+    await w.clock.pass(1000);
+    assert.ok(signals.slice(1).filter(signal => !signal.aborted).length <= 1);
+  }
+  assert.ok(signals.length > 2, "a request that hangs is not repeated");
 }));
 
 test("without a token for now it tries again, without any it is closed", inWorld(async w => {

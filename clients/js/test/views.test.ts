@@ -134,3 +134,17 @@ test("each line comes once, however many messages surround a gap", async () => {
   await f(100, 500, 0, 1);
   await f(5000, 1500, 0, 1500);
 });
+
+test("a restore repeats no line of a long room", async () => {
+  const lines = (firstSeq: number, length: number) => Array.from({ length }, (_, i) => ({ seq: firstSeq + i, id: `m${i}`, time: 1 + Math.floor(i / 7), data: i }));
+  let messages = lines(1, 1200), handlers: SubscriptionOptions = {}, gaps = 0;
+  const seen: unknown[] = [];
+  const subscribe = (wrappers: SubscriptionOptions): typeof room => {
+    handlers = wrappers;
+    return { ...room, history: () => Promise.resolve({ ...page, messages }) };
+  };
+  await withHistory(subscribe, { onMessage: m => seen.push(m.data), onGap: () => gaps++ }, () => false, () => false).ready;
+  messages = lines(5000, 1201);
+  await handlers.onGap?.({ reason: "replay", after: "e-0-1-1200" } as Gap);
+  assert.deepEqual([seen, gaps], [messages.map(m => m.data), 1]);
+});

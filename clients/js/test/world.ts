@@ -42,7 +42,7 @@ export class Clock {
       if (!this.#timers.delete(next.order)) continue;
       this.now = Math.max(this.now, next.at);
       next.run();
-      if (this.now - settled < this.grain) continue;
+      if (Math.min(end, this.#heap.at(0)?.at ?? end) - settled < this.grain) continue;
       await settle();
       settled = this.now;
     }
@@ -94,6 +94,7 @@ export function seeded(seed: number): () => number {
 
 /** The node's end of a WebSocket that the client has opened. */
 export class Socket {
+  onopen: ((event: object) => void) | null = null;
   onmessage: ((event: { data: string }) => void) | null = null;
   onclose: ((event: { code: number; reason: string }) => void) | null = null;
   onerror: ((event: object) => void) | null = null;
@@ -103,14 +104,23 @@ export class Socket {
   readonly query: URLSearchParams;
 
   constructor(readonly url: string, readonly protocols: string[]) {
-    this.query = new URL(url).searchParams;
+    this.query = new URLSearchParams(new URL(url).search);
   }
 
   get token(): string | undefined {
     return this.protocols.find(p => p.startsWith("push.token."))?.slice(11);
   }
 
+  /** Completes the upgrade, after which a client with ?body=1 adds to its query. */
+  open(): void {
+    this.onopen?.({});
+  }
+
   send(text: string): void {
+    if (!text.startsWith("{")) {
+      for (const [name, value] of new URLSearchParams(text)) this.query.append(name, value);
+      return;
+    }
     const command = JSON.parse(text) as Record<string, unknown>;
     (command["type"] === "report" ? this.reports : this.sent).push(command);
   }
@@ -139,6 +149,7 @@ export class World {
   readonly seen: unknown[] = []; // data of messages, and gaps
   readonly states: [State, (number | string)?][] = [];
   readonly reports: Record<string, unknown>[] = []; // that were posted, each with its url
+  readonly errors: string[] = []; // their codes
   why?: Why;
   random = 0.5;
   push!: Connection;
@@ -159,10 +170,11 @@ export class World {
         this.why = why;
         this.states.push(why ? [state, why.code ?? why.reason] : [state]);
       },
+      onError: error => { this.errors.push(error.code); },
       WebSocket: Opened,
       ...options,
       fetch: (address, init) => {
-        if (init?.method !== "POST") return options.fetch?.(address, init) ?? Promise.reject(new TypeError("Failed to fetch"));
+        if (init?.method !== "POST" || !init.keepalive) return options.fetch?.(address, init) ?? Promise.reject(new TypeError("Failed to fetch"));
         this.reports.push({ url: address, ...JSON.parse(init.body as string) as object });
         return Promise.resolve(new Response());
       },
