@@ -4,6 +4,7 @@ package kubernetes
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -100,16 +101,17 @@ func stopKeeperCommand(e *app.Env) *cli.Command {
 }
 
 func stopNodeCommand(e *app.Env) *cli.Command {
-	wait, delay := &app.Span{D: 90 * time.Second}, &app.Span{D: 5 * time.Second}
+	wait, delay, flush := &app.Span{D: 90 * time.Second}, &app.Span{D: 5 * time.Second}, &app.Span{}
 	return &cli.Command{
 		Name: "stop-node", Usage: "wait until this node can stop safely",
-		UsageText: "pushctl kubernetes stop-node [--wait TIME] [--delay TIME]",
-		Description: `This command waits until the other replicas of the message store are in sync. It also waits long enough for Kubernetes Services to stop sending new connections to the node. It does not stop the node itself.
+		UsageText: "pushctl kubernetes stop-node [--wait TIME] [--delay TIME] [--flush TIME]",
+		Description: `This command waits until the other replicas of the message store are in sync. It also waits long enough for Kubernetes Services to stop sending new connections to the node. With --flush, a node that has a webhook then moves its clients, and waits until the back end has accepted all events. The command does not stop the node itself.
 
   pushctl kubernetes stop-node --wait 90s`,
 		Flags: []cli.Flag{
 			&cli.GenericFlag{Name: "wait", Usage: "wait at most `TIME` for the store (default: 90s)", Value: wait},
 			&cli.GenericFlag{Name: "delay", Usage: "wait at least `TIME` (default: 5s)", Value: delay},
+			&cli.GenericFlag{Name: "flush", Usage: "then wait at most `TIME` for the back end", Value: flush},
 		},
 		Action: e.On(0, 0, func(o *app.Options, c *cli.Context) error {
 			earliest := time.Now().Add(delay.D)
@@ -118,13 +120,18 @@ func stopNodeCommand(e *app.Env) *cli.Command {
 			if err != nil {
 				return err
 			}
-			return retry(c.Context, wait.D, func(ctx context.Context) error {
+			err = retry(c.Context, wait.D, func(ctx context.Context) error {
 				stats, err := node.Stats(ctx)
 				if err != nil {
 					return err
 				}
 				return storeCanSpare(stats)
 			})
+			if flush.D == 0 {
+				return err
+			}
+			pause(c.Context, time.Until(earliest))
+			return errors.Join(err, flushEvents(c.Context, node, flush.D))
 		}),
 	}
 }
