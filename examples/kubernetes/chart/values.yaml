@@ -14,7 +14,8 @@ pushd:
   # With secrets.create: false, Helm may not see the cluster, and "" stays 10Gi: set 18Gi before you install.
   storage: ""
   storageClass: ""
-  # Must cover store.waitSeconds, the knob drain.window (5 s), and 15 s to spare.
+  # Must cover store.waitSeconds or the stop delay, the knob drain.window (5 s), and 15 s to spare.
+  # A gateway uses the remaining time to wait for a back end that has not accepted its events.
   terminationGracePeriodSeconds: 120
   knobs: {} # start values, such as queue.messages_max: "1024"
   extraArgs: []
@@ -27,8 +28,8 @@ pushd:
 # Further nodes without a volume or a replica of the store. They share the other values of pushd.
 gateways:
   enabled: false
-  replicas: null # null: 1 at first; upgrades then keep the count set with kubectl scale or by the autoscaler
-  minReadySeconds: 20 # between the stops of two gateways in a rollout; a stop takes 5 s plus 1.8 times drain.window
+  replicas: null # null: 1 at first; upgrades and rollbacks then keep the count of kubectl scale. The autoscaler overrides it.
+  minReadySeconds: 20 # between the stops of two gateways in a rollout; at least 15 above clients.service.stopDelaySeconds
   cpu: null # null: as for pushd, here and in the next three values
   memoryMiB: null
   nodeSelector: null # {} for none
@@ -75,6 +76,7 @@ clients:
   service:
     type: ClusterIP
     externalTrafficPolicy: "" # a LoadBalancer gets Local, which preserves the clients' addresses; not for ClusterIP
+    stopDelaySeconds: null # how long a stopping pod still accepts clients; null: 30 with Local, for the balancer to notice, else 5
     annotations: {}
 
 secrets:

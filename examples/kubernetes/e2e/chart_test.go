@@ -38,6 +38,7 @@ func TestBadValues(t *testing.T) {
 	f("image.repository=r,keeper.replicas=2", "replicas")
 	f("image.repository=r,pushd.memory=1Gi", "memory")
 	f("image.repository=r,pushd.replicas=2", "below store.replicas")
+	f("image.repository=r,clients.service.stopDelaySeconds=200", "terminationGracePeriodSeconds")
 	f("image.repository=r,store.waitSeconds=200", "terminationGracePeriodSeconds")
 }
 
@@ -101,6 +102,27 @@ func TestGatewaysStopInTurnAndCanBeEvicted(t *testing.T) {
 	if annotations["cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes"] != "run,state" || annotations["kubectl.kubernetes.io/default-container"] != "pushd" {
 		t.Errorf("the pods have the annotations %v", annotations)
 	}
+}
+
+func TestStopWaitsForTheBalancerAndTheBackEnd(t *testing.T) {
+	f := func(values string, delay, flush int) {
+		t.Helper()
+		objects := render(t, "--set=gateways.enabled=true,"+values)
+		hook := func(name string) string {
+			return strings.Join(objects[name].Spec.Template.Spec.Containers[0].Lifecycle.PreStop.Exec.Command, " ")
+		}
+		node, gateway := hook("StatefulSet/p-pushd"), hook("Deployment/p-gateway")
+		if !strings.HasSuffix(node, fmt.Sprintf(" --delay=%ds", delay)) || gateway != fmt.Sprintf("%s --flush=%ds", node, flush) {
+			t.Errorf("%s: the hooks are %q and %q", values, node, gateway)
+		}
+		if got := objects["Deployment/p-gateway"].Spec.MinReadySeconds; got != delay+15 {
+			t.Errorf("%s: a rollout stops a gateway every %d s", values, got)
+		}
+	}
+	f("clients.service.type=ClusterIP", 5, 95)
+	f("clients.service.type=LoadBalancer", 30, 70)
+	f("clients.service.type=LoadBalancer,clients.service.externalTrafficPolicy=Cluster", 5, 95)
+	f("clients.service.type=LoadBalancer,clients.service.stopDelaySeconds=60", 60, 40)
 }
 
 func TestEmptyPlacementOfGatewaysReplacesThatOfTheNodes(t *testing.T) {
@@ -227,12 +249,15 @@ func TestMonitoring(t *testing.T) {
 	}
 }
 
-// installedCluster returns the address of an API server whose only objects are the StatefulSet of the nodes, and eight gateways.
-func installedCluster(t *testing.T, storage string) string {
+const eightGateways = `"spec":{"replicas":8}`
+
+// installedCluster returns the address of an API server whose only objects are the StatefulSet of the nodes, and the
+// Deployment of the gateways with the given fields.
+func installedCluster(t *testing.T, storage, gateways string) string {
 	responses := map[string]string{
 		"/version": `{"major":"1","minor":"30","gitVersion":"v1.30.0"}`,
 		"/api":     `{"versions":["v1"]}`,
-		"/apis/apps/v1/namespaces/ns/deployments/p-gateway": `{"apiVersion":"apps/v1","kind":"Deployment","spec":{"replicas":8}}`,
+		"/apis/apps/v1/namespaces/ns/deployments/p-gateway": `{"apiVersion":"apps/v1","kind":"Deployment",` + gateways + `}`,
 		"/apis/apps/v1/namespaces/ns/statefulsets/p-pushd": `{"apiVersion":"apps/v1","kind":"StatefulSet",
 			"spec":{"volumeClaimTemplates":[{"spec":{"resources":{"requests":{"storage":"` + storage + `"}}}}]}}`,
 	}
@@ -278,21 +303,32 @@ func TestOnlyNewInstallationsGetTheLargerVolume(t *testing.T) {
 	f("18Gi")
 	f("50Gi", "--set=pushd.storage=50Gi")
 	f("10Gi", "--set=secrets.create=false")
-	f("7Gi", "--dry-run=server", "--is-upgrade", "--disable-openapi-validation", "--kube-apiserver="+installedCluster(t, "7Gi"))
+	f("7Gi", "--dry-run=server", "--is-upgrade", "--disable-openapi-validation", "--kube-apiserver="+installedCluster(t, "7Gi", eightGateways))
 }
 
 func TestUpgradeKeepsTheNumberOfGateways(t *testing.T) {
-	cluster := []string{"--dry-run=server", "--is-upgrade", "--disable-openapi-validation", "--kube-apiserver=" + installedCluster(t, "7Gi")}
-	f := func(values string, want int, args ...string) {
+	const none = -1
+	f := func(live, values string, want int) {
 		t.Helper()
-		text, err := helm(t, append([]string{"template", "p", "--namespace=ns", "--set=image.repository=r,gateways.enabled=true," + values, "--show-only=templates/gateways.yaml"}, args...)...)
-		if err != nil || !strings.Contains(text, fmt.Sprintf("\n  replicas: %d\n", want)) {
-			t.Errorf("%s: want %d gateways, got %v\n%.800s", values, want, err, text)
+		args := []string{"template", "p", "--namespace=ns", "--set=image.repository=r,gateways.enabled=true," + values, "--show-only=templates/gateways.yaml"}
+		if live != "" {
+			args = append(args, "--dry-run=server", "--is-upgrade", "--disable-openapi-validation", "--kube-apiserver="+installedCluster(t, "7Gi", live))
+		}
+		text, err := helm(t, args...)
+		got := none
+		if _, rest, ok := strings.Cut(text, "\n  replicas: "); ok {
+			fmt.Sscan(rest, &got)
+		}
+		if err != nil || got != want {
+			t.Errorf("%s with %s: the manifest has %d gateways, want %d; %v\n%.800s", values, live, got, want, err, text)
 		}
 	}
-	f("gateways.replicas=null", 8, cluster...)
-	f("gateways.replicas=0", 0, cluster...)
-	f("gateways.replicas=null,gateways.autoscaling.enabled=true", 8, cluster...)
-	f("gateways.replicas=3,gateways.autoscaling.enabled=true", 8, cluster...)
-	f("gateways.replicas=3,gateways.autoscaling.enabled=true", 3)
+	const scaled = "gateways.replicas=3,gateways.autoscaling.enabled=true"
+	f(eightGateways, "gateways.replicas=null", 8)
+	f(eightGateways, "gateways.replicas=0", 0)
+	f(eightGateways, scaled, 8)
+	f(`"spec":{"replicas":1}`, scaled, none)
+	f(`"metadata":{"annotations":{"pushfleet/replicas":"unmanaged"}},`+eightGateways, scaled, none)
+	f("", "gateways.autoscaling.enabled=true", none)
+	f("", scaled, 3)
 }

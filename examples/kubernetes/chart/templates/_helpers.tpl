@@ -11,6 +11,17 @@ app.kubernetes.io/component: {{ last . }}
 {{ if (.Values.gateways).enabled }}true{{ end }}
 {{- end }}
 
+{{/* The externalTrafficPolicy of the clients' Service, or nothing for Kubernetes's default. */}}
+{{- define "pushfleet.trafficPolicy" -}}
+{{ .Values.clients.service.externalTrafficPolicy | default (ternary "Local" "" (eq .Values.clients.service.type "LoadBalancer")) }}
+{{- end }}
+
+{{/* The seconds for which a stopping node still accepts clients. With the policy Local, a balancer sends them to the pod's
+machine until its health checks have failed: for up to 24 s in Google's target pools, and 20 s in AWS's NLB. */}}
+{{- define "pushfleet.stopDelay" -}}
+{{ .Values.clients.service.stopDelaySeconds | default (ternary 30 5 (eq (include "pushfleet.trafficPolicy" .) "Local")) }}
+{{- end }}
+
 {{- define "pushfleet.labels" -}}
 {{ include "pushfleet.selector" . }}
 app.kubernetes.io/managed-by: {{ (first .).Release.Service }}

@@ -79,7 +79,20 @@ containers:
     readinessProbe: {httpGet: {path: /readyz, port: health}, periodSeconds: 2, timeoutSeconds: 5}
     livenessProbe: {httpGet: {path: /healthz, port: health}, timeoutSeconds: 5, failureThreshold: 6}
     lifecycle:
-      preStop: {exec: {command: [pushctl, kubernetes, stop-node, --node=/run/pushfleet/pushd/admin.sock, --wait={{ .Values.store.waitSeconds }}s]}}
+      {{- $delay := include "pushfleet.stopDelay" . | int }}
+      preStop:
+        exec:
+          command:
+            - pushctl
+            - kubernetes
+            - stop-node
+            - --node=/run/pushfleet/pushd/admin.sock
+            - --wait={{ .Values.store.waitSeconds }}s
+            - --delay={{ $delay }}s
+            {{- if $gateway }}
+            # The events that a stop saves would be lost with the emptyDir.
+            - --flush={{ sub (int $values.terminationGracePeriodSeconds) (add $delay 20) }}s
+            {{- end }}
     resources: {{- include "pushfleet.resources" $values | nindent 6 }}
     volumeMounts:
       {{- include "pushfleet.mounts" . | nindent 6 }}

@@ -8,22 +8,21 @@
 {{- $scaling := merge dict ($own.autoscaling | default dict) (dict "minReplicas" 1 "maxReplicas" 10 "cpuPercent" 60 "memoryPercent" 70) }}
 {{- $name := print .Release.Name "-gateway" }}
 {{- $selector := include "pushfleet.selector" $part | fromYaml | merge (dict "pushfleet/role" "gateway") }}
-{{- /* Kubernetes sets a Deployment to one replica when its field "replicas" is removed, so an upgrade repeats the live count. */}}
-{{- $replicas := $own.replicas }}
-{{- $live := lookup "apps/v1" "Deployment" .Release.Namespace $name }}
-{{- if and $live (or $scaling.enabled (kindIs "invalid" $replicas)) }}{{ $replicas = $live.spec.replicas }}{{ end }}
+{{- $replicas := include "pushfleet.gatewayReplicas" . }}
 {{- /* Without this annotation, an emptyDir keeps the Cluster Autoscaler from removing the pod's machine. */}}
 {{- $evictable := dict "cluster-autoscaler.kubernetes.io/safe-to-evict-local-volumes" "run,state" }}
 # The pods also have the labels of the other nodes, so the same Services and NetworkPolicies cover them.
 apiVersion: apps/v1
 kind: Deployment
-metadata: {{- include "pushfleet.metadata" (list . "gateway") | nindent 2 }}
+metadata:
+  {{- include "pushfleet.metadata" (list . "gateway") | nindent 2 }}
+  annotations: {pushfleet/replicas: {{ empty $replicas | ternary "unmanaged" "managed" }}}
 spec:
-  {{- if not (kindIs "invalid" $replicas) }}
-  replicas: {{ int $replicas }}
+  {{- with $replicas }}
+  replicas: {{ . }}
   {{- end }}
   # A rollout does not count the pods that are still stopping, so this time has to cover a stop.
-  minReadySeconds: {{ $own.minReadySeconds | default 20 }}
+  minReadySeconds: {{ include "pushfleet.stopDelay" . | add 15 | max $own.minReadySeconds }}
   strategy: {rollingUpdate: {maxSurge: 1, maxUnavailable: 0}}
   selector: {matchLabels: {{ toJson $selector }}}
   template:

@@ -2,7 +2,7 @@
 {{- $values := .Values.pushd }}
 {{- $copies := int .Values.store.replicas }}
 {{- if lt (int ($values.replicas | default 3)) $copies }}{{ fail "pushd.replicas is below store.replicas: run three nodes, or set store.replicas=1" }}{{ end }}
-{{- if lt (int $values.terminationGracePeriodSeconds) (add .Values.store.waitSeconds 20) }}{{ fail "pushd.terminationGracePeriodSeconds must be at least 20 above store.waitSeconds" }}{{ end }}
+{{- if lt (int $values.terminationGracePeriodSeconds) (max .Values.store.waitSeconds (include "pushfleet.stopDelay" .) | add 20) }}{{ fail "pushd.terminationGracePeriodSeconds must be at least 20 above store.waitSeconds and clients.service.stopDelaySeconds" }}{{ end }}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata: {{- include "pushfleet.metadata" $part | nindent 2 }}

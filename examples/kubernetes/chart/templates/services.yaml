@@ -6,7 +6,7 @@ metadata:
   annotations: {{ toJson .Values.clients.service.annotations }}
 spec:
   type: {{ .Values.clients.service.type }}
-  {{- with .Values.clients.service.externalTrafficPolicy | default (ternary "Local" "" (eq .Values.clients.service.type "LoadBalancer")) }}
+  {{- with include "pushfleet.trafficPolicy" . }}
   {{- if eq $.Values.clients.service.type "ClusterIP" }}{{ fail "externalTrafficPolicy needs an external Service: set clients.service.type" }}{{ end }}
   externalTrafficPolicy: {{ . }}
   {{- end }}
