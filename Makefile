@@ -101,12 +101,14 @@ test-kernels: ## test every probe on Debian's kernels in an emulator; about a mi
 test-arm64: ## test the probes and pushd on Debian's arm64 kernels in an emulator; several minutes each
 	@scripts/test-kernels.sh --arm64 $(KERNELS)
 
+prepare: prepare-ci ## fetch and build everything that "make test-all" needs
+	@GOGC=400 scripts/test-prepare.sh
+
 # The downloads run beside the compiler.
-prepare: ## fetch and build everything that "make test-all" needs
+prepare-ci: ## the same without the containers, packages and kernels, which .ci/run does not need
 	@$(MAKE) --no-print-directory -j1 deps modules & downloads=$$!; \
 		GOGC=400 $(MAKE) --no-print-directory -j1 build releases; built=$$?; \
 		wait $$downloads && exit $$built
-	@GOGC=400 scripts/test-prepare.sh
 
 deps: ## install the system packages and tools that "make test-all" needs
 	@scripts/test-deps.sh

@@ -8,11 +8,14 @@
 #   race         the tests without a tag, under the race detector
 #   smoke        the test of three real nodes
 #   integration  the tier "integration", under the race detector
+#   seeds        the part of that tier that runs the routing simulator with many seeds
 #   fleet, e2e   the tier "e2e": the fleets in network namespaces, and all the rest
+#   programs     "e2e" without the tests of pushctl, which need the processors for themselves
 #   long         the tier "long"
 #   js, kernels  the JavaScript client, and the probes on Debian's stable kernels in an emulator
 #
-# ONLY limits integration and long to some folders or files, and TESTFLAGS adds flags of "go test".
+# integration-fast leaves out the race detector, and js-fast the browsers. ONLY limits race, integration, fleet,
+# programs and long to some folders or files, or with -PATH leaves them out. TESTFLAGS adds flags of "go test".
 # If STRICT is set, a skipped test fails the run, unless .ci/skips lists it. A run that fails also appends its
 # summary to the file FAILURES.
 # shellcheck disable=SC2046,SC2086 # Lists of packages and flags are split on purpose.
@@ -45,6 +48,7 @@ gotest() (
 tier() {
 	plan=$("$work/testplan" args $1)
 	shift
+	[ -z "${without_race:-}" ] || plan=$(echo "$plan" | sed 's/^-race=true/-short/')
 	echo "$plan" | while read -r arguments; do gotest -count=1 "$@" $arguments; done
 }
 
@@ -58,26 +62,42 @@ quick() {
 	reached=$(go run ./internal/testsupport/testreach <"$work/changed")
 	gotest -p 6 -parallel 6 $(echo "$reached" | grep -vx ./pushd/smoke)
 	if echo "$reached" | grep -qx ./pushd/smoke; then run_stage smoke; fi
-	if grep -q ^clients/js/ "$work/changed"; then js; fi
+	if grep -q ^clients/js/ "$work/changed"; then run_stage js; fi
 }
 
 # The stage "logic" runs the same tests, and reports their skips.
 race() {
-	(results=$work/race && gotest -race=true -p 2 -parallel 3 $logic_packages)
+	packages=$("$work/testplan" packages logic ${ONLY:-})
+	(results=$work/race && gotest -race=true -p 2 -parallel 3 $packages)
 	grep --line-buffered -v '"Action":"skip"' "$work/race" >>"$results"
 }
 
+# Under the race detector, the tests have their reduced sizes. They keep those sizes here.
+integration_fast() {
+	without_race=true
+	unset FULL
+	tier "integration -pushd/smoke ${ONLY:-}" -p 4 -parallel 6
+}
+
 # These tests keep the default priority, because Chromium sets its threads to that, and the other tests would starve it.
+programs() { tier "e2e -pushd/cluster -keeper -pushctl ${ONLY:-}" -p 2 -parallel 3; }
+
 e2e() {
-	tier "e2e -pushd/cluster -keeper -pushctl" -p 2 -parallel 3
+	programs
 	tier "e2e pushctl" -parallel 4 # these tests starve and measure the processors, so nothing runs beside them
 }
 
+# js COMMAND... packs the JavaScript client, and runs a command that tests it.
 js() {
-	(cd clients/js && mkdir -p ../../dist && npm pack --silent --pack-destination ../../dist && npm test --silent) >"$work/js" 2>&1 && action=pass || action=fail
+	(cd clients/js && mkdir -p ../../dist && npm pack --silent --pack-destination ../../dist && "$@") >"$work/js" 2>&1 && action=pass || action=fail
 	cat "$work/js"
 	if [ $action = pass ] && ! grep -q 'skipped 0$' "$work/js"; then action=skip; fi
 	printf '{"Package":"clients/js","Action":"%s","Reason":"see the skipped tests in its output"}\n' $action >>"$results"
+}
+
+js_without_browsers() {
+	node_modules/.bin/tsc -p test &&
+		node --test --test-concurrency=2 --test-reporter=spec $(find test -name '*.test.ts' -exec grep -L needsBrowser {} + | sed 's|^|build/|; s|ts$|js|')
 }
 
 kernels() {
@@ -101,9 +121,13 @@ run_stage() (
 	logic) gotest -p 6 -parallel 6 $logic_packages ;;
 	smoke) gotest -count=1 -tags integration ./pushd/smoke ;;
 	integration) tier "integration -pushd/smoke ${ONLY:-}" -p 4 -parallel 4 ;;
-	fleet) tier "e2e pushd/cluster keeper" -p 1 -parallel 7 ;;
+	integration-fast) integration_fast ;;
+	seeds) tier "integration pushd/cluster/routing" ;;
+	fleet) tier "e2e pushd/cluster keeper ${ONLY:-}" -p 1 -parallel 7 ;;
 	long) tier "long ${ONLY:-}" -p 1 -parallel 1 -timeout 0 ;;
-	quick | race | e2e | js | kernels) $1 ;;
+	js) js npm test --silent ;;
+	js-fast) js js_without_browsers ;;
+	quick | race | programs | e2e | kernels) $1 ;;
 	*) echo "scripts/test.sh: there is no stage $1; see the top of this file" >&2 && exit 2 ;;
 	esac
 	echo "== $1 took $(($(date +%s) - began)) s"

@@ -2,7 +2,9 @@ package main
 
 import (
 	"io"
+	"io/fs"
 	"os"
+	"slices"
 	"strings"
 	"testing"
 	"testing/fstest"
@@ -11,6 +13,29 @@ import (
 func TestEveryTestBelongsToAJob(t *testing.T) {
 	if err := run(io.Discard, os.DirFS("../../.."), []string{"tests", "long"}); err != nil {
 		t.Fatal(err)
+	}
+}
+
+func TestListsOfCINameTests(t *testing.T) {
+	root := os.DirFS("../../..")
+	tests, err := findTests(root)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for list, tier := range map[string]string{".ci/race": "", ".ci/deferred": "e2e "} {
+		text, err := fs.ReadFile(root, list)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for line := range strings.Lines(string(text)) {
+			if line[0] == '#' || line == "\n" {
+				continue
+			}
+			words := strings.Fields(tier + line)
+			if _, err := selectTests(slices.Clone(tests), words[0], words[1:]); err != nil {
+				t.Errorf("%s: %v", list, err)
+			}
+		}
 	}
 }
 

@@ -3,33 +3,11 @@
 package routing
 
 import (
-	"fmt"
-	"os"
-	"os/exec"
-	"runtime"
-	"sync"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
 )
 
-// TestManySeeds divides the seeds among one process for each processor.
 func TestManySeeds(t *testing.T) {
-	processes := uint64(runtime.GOMAXPROCS(0))
-	share := (testsize.Seeds(t) + processes - 1) / processes
-	var running sync.WaitGroup
-	for i := range processes {
-		running.Go(func() {
-			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.cpu=1",
-				"-test.run=^TestSimulatedSeeds|^TestSimulatedClients$|^TestShortageOfCPU",
-				fmt.Sprint("-sim.first=", i*share), fmt.Sprint("-sim.seeds=", share), fmt.Sprint("-sim.clientseeds=", share), "-test.v")
-			cmd.Env = append(os.Environ(), "GOGC=300", "GOMEMLIMIT=512MiB")
-			out, err := cmd.CombinedOutput()
-			t.Logf("%d seeds from %d:\n%s", share, i*share, out)
-			if err != nil {
-				t.Error(err)
-			}
-		})
-	}
-	running.Wait()
+	RunSeeds(t, "^TestSimulatedSeeds|^TestSimulatedClients$|^TestShortageOfCPU", testsize.Seeds(t))
 }

@@ -3,18 +3,14 @@
 package routing_test
 
 import (
-	"flag"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 )
 
-// With few partitions, the simulator is fast enough for many more seeds.
-func TestSimulatedClientsWithFewPartitions(t *testing.T) {
-	if err := flag.Set("sim.clientseeds", "300"); err != nil {
-		t.Fatal(err)
-	}
-	TestSimulatedClients(t)
+// With few partitions, the simulator is fast enough for many more seeds. These take two minutes on two cores.
+func TestSimulationsWithFewPartitions(t *testing.T) {
+	routing.RunSeeds(t, "^TestSimulated(Seeds.*|Clients|ClientsWithAllPositions|SettledClients|CrashCosts.*|StopsCost.*)$|^TestShortageOfCPU", 1000)
 }
 
 func TestSimulatedScriptsWithFewPartitions(t *testing.T) {
