@@ -10,6 +10,8 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
 )
 
 var (
@@ -39,11 +41,13 @@ func CheckName(name string, exact bool) error {
 		why = "begins or ends with a blank"
 	case strings.ContainsAny(name, "\ufffd?"):
 		why = "has a placeholder for a character that was lost in another encoding"
+	case !norm.NFC.IsNormalString(name):
+		why = "has an accent as a separate character, as macOS may save it"
 	case roundedNumber.MatchString(name):
 		why = "is a number that a spreadsheet has rounded"
 	case strings.ContainsAny(name, ",;"):
 		why = "has a comma or a semicolon, so it may be several names"
-	case strings.ContainsAny(name, `"“”„`) || strings.HasPrefix(name, "'") || strings.HasPrefix(name, "‘"):
+	case strings.ContainsAny(name, "\"“”„`") || strings.HasPrefix(name, "'") || strings.HasPrefix(name, "‘"):
 		why = "has quotes"
 	default:
 		return nil

@@ -28,6 +28,8 @@ func TestCheckName(t *testing.T) {
 	f("u-1\u00a0", "invisible", true)
 	f("u-1 ", "blank", true)
 	f("jos\ufffd", "another encoding", true)
+	f("jose\u0301", "accent", true)
+	f("```csv", "quotes", true)
 	f("????", "another encoding", true)
 	f("1,23457E+11", "rounded", true)
 	f("u-1,u-2", "several names", true)
