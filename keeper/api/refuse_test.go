@@ -80,3 +80,10 @@ func TestRollbackNeedsARevision(t *testing.T) {
 	f("/v1/rollback", `{"to":null,"now_all":true,"why":"x"}`, 400, keeperapi.CodeMalformed, "5")
 	f("/v1/rollback", `{"to":0,"now_all":true,"why":"x"}`, 200, "", "")
 }
+
+func TestBodyThatIsNotUTF8IsRefused(t *testing.T) {
+	r := httptest.NewRequest(http.MethodPost, "/v1/tokens", strings.NewReader("{\"name\":\"jos\xe9\"}"))
+	if _, err := body[keeperapi.TokenSet](r); err == nil || !strings.Contains(err.Error(), "not UTF-8") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -23,3 +23,13 @@ func TestMisreadMessageIsNotSent(t *testing.T) {
 	f("", "not valid UTF-8", "ann", "caf\xe9")
 	f("", "not UTF-8", "jos\xe9", "hi")
 }
+
+func TestListenSendsNoClientTokenToTheAPI(t *testing.T) {
+	for token, want := range map[string]string{"header.claims.signature": "", "APISECRET": "APISECRET"} {
+		o := &app.Options{Env: &app.Env{Getenv: func(string) string { return token }}}
+		hideClientToken(o)
+		if got := o.Getenv("PUSHCTL_TOKEN"); got != want {
+			t.Errorf("%s: got %q, want %q", token, got, want)
+		}
+	}
+}

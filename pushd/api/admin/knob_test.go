@@ -72,6 +72,7 @@ func TestKnobRefusals(t *testing.T) {
 	f(`{"value":1}`, 400, "bad_body", `"value"`, "string")
 	f(`{"why":"x"}`, 400, "bad_body", `"value"`)
 	f(``, 400, "bad_body", "empty")
+	f("{\"value\":\"1\",\"why\":\"jos\xe9\"}", 400, "bad_body", "not UTF-8")
 	f(`[1]`, 400, "bad_body")
 	f(`{"value":"1"`, 400, "bad_body", "not JSON")
 	f(`{"value":"1"} {"value":"2"}`, 400, "bad_body", "one object")
