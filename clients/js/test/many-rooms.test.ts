@@ -14,7 +14,8 @@ Reflect.deleteProperty(globalThis, "WebSocket");
 const ways: Record<string, Partial<Options>> = { WebSocket: { WebSocket }, stream: {} };
 
 test("many rooms", needsNode, async t => {
-  const node = await Pushd.start(t, "--auth", "jwt", "--auth-jwt-hs256-secret-file", "SECRET", "--knob", "groups.open=off", "--knob", "websocket.deflate=on", "--knob", "handshake.timeout=2m");
+  const node = await Pushd.start(t, "--auth", "jwt", "--auth-jwt-hs256-secret-file", "SECRET", "--knob", "groups.open=off", "--knob", "websocket.deflate=on", "--knob", "handshake.timeout=2m",
+    "--inbox", "1", "--knob", "groups.history=room:*");
 
   for (const [way, options] of Object.entries(ways)) {
     await t.test(`outlast a cut and a wrong key, by ${way}`, async t => {
@@ -50,6 +51,21 @@ test("many rooms", needsNode, async t => {
       await until("the connection is open", () => push.state === "open");
       await send(3);
       await arrived(3);
+    });
+
+    await t.test(`load their histories, by ${way}`, async t => {
+      const user = `reader by ${way}`, names = groups.map(group => `${group}:${way}`), closeCodes: unknown[] = [];
+      await until("the store has the lines", async () => !(await node.api("POST", "send", { groups: names, class: "stored", id: way, data: 1 }))["code"]);
+      const push = connect(`http://${node.clients}/connect`, { ...options, token: () => sign(user, 600), onState: (_, why) => closeCodes.push(why?.code) });
+      t.after(push.close);
+      let lines = 0;
+      await Promise.all(names.map(group => push.subscribe(group, {
+        token: () => signSubscriptionToken(secret, { user, group, ttl: 600 }),
+        history: true,
+        onMessage() { lines++; },
+      }).ready));
+      await until("every room has its line", () => lines === names.length);
+      assert.ok(!closeCodes.includes(4101), "the client has exceeded its read rate");
     });
 
     await t.test(`a second widget gets the last value, by ${way}`, async t => {

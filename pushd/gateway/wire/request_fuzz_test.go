@@ -20,6 +20,7 @@ func FuzzParseRequest(f *testing.F) {
 		get("/connect", "Accept: text/event-stream\r\nAuthorization: Bearer t\r\nX-Forwarded-For: a, b\r\n"),
 		"\r\n" + get("http://h/connect", "Connection: close\r\nContent-Length: 0\r\n"),
 		"OPTIONS /connect HTTP/1.1\r\nHost: a\r\nAccess-Control-Request-Method: GET\r\n\r\n",
+		"POST /connect?body=1 HTTP/1.1\r\nHost: a\r\nContent-Length: 34\r\n\r\nsubscribe=a&subscription_token=a@t",
 		"GET /connect HTTP/1.0\r\n\r\n", "\x16\x03\x01", get("/connect", "A: b\nC: d\r\n"),
 	} {
 		f.Add([]byte(s), uint16(7))
@@ -44,6 +45,9 @@ func FuzzParseRequest(f *testing.F) {
 		}
 		if p, m, err := ParseRequest(b[:int(at)%n]); p != nil || m != 0 || err != nil {
 			t.Fatalf("first %d of %d bytes: %+v, %d, %v", int(at)%n, n, p, m, err)
+		}
+		if r.HasBody && r.ReadBody(b[n:]) == nil && len(r.Subscriptions) > SubscriptionsMax {
+			t.Fatalf("%d subscriptions", len(r.Subscriptions))
 		}
 		checkRequest(t, r, b[:n])
 	})

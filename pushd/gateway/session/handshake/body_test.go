@@ -112,9 +112,7 @@ func TestBodiesAreLimited(t *testing.T) {
 		t.Helper()
 		r := bodyRig(t, knobs...)
 		c := r.Raw()
-		c.Send(sessiontest.Request(push.ProtoWS, "body=1&token=lost"))
-		c.Response(101)
-		_, _ = c.Write([]byte(message)) // the node may close first
+		_, _ = c.Write([]byte(sessiontest.Request(push.ProtoWS, "body=1&token=lost") + message)) // the node may close first
 		r.Eventually("closed with "+why.String(), r.Closed(why))
 		r.Eventually("the buffers are free", func() bool { return r.Conns.Buffers.Used() == 0 })
 	}

@@ -134,6 +134,26 @@ func TestReadRateIsWhatMayBeSent(t *testing.T) {
 	f(0, 0, 100_000, true)
 }
 
+func TestBurstLetsAClientLeaveAllItsGroups(t *testing.T) {
+	const rate, groups = 10, 30
+	r := sessiontest.New(t, "read.rate_max", fmt.Sprint(rate), "close.wait", "100ms")
+	query := "user=u"
+	for i := range groups {
+		query += fmt.Sprint("&group=g", i)
+	}
+	r.WS(query)
+	r.Do(func() {
+		r.Conns.NowMS += 60_000
+		allowed := 0
+		for r.In.Allowed(1) {
+			allowed++
+		}
+		if want := 2*rate + groups; allowed != want { // the first allowance, and one refill
+			t.Errorf("a burst of %d messages was allowed, want %d", allowed, want)
+		}
+	})
+}
+
 // Who asks and never reads is closed, and holds no more than the knob says.
 func TestUnreadAnswersClose(t *testing.T) {
 	r := sessiontest.New(t, "queue.control_bytes_max", "4KiB", "read.rate_max", "0")
