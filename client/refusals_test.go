@@ -112,18 +112,14 @@ func hangUp(conn net.Conn, code int) {
 
 func (n *fickleNode) serve(conn net.Conn, query url.Values) {
 	defer conn.Close()
-	read := func() ([]byte, bool) {
-		f, err := ws.ReadFrame(conn)
-		return ws.UnmaskFrameInPlace(f).Payload, err == nil && f.Header.OpCode != ws.OpClose
-	}
 	if query.Has("body") {
-		body, _ := read()
+		body, _ := readFromClient(conn)
 		query, _ = url.ParseQuery(string(body))
 	}
 	if !n.greet(conn, query) {
 		return
 	}
-	for text, ok := read(); ok; text, ok = read() {
+	for text, ok := readFromClient(conn); ok; text, ok = readFromClient(conn) {
 		var c command
 		json.Unmarshal(text, &c)
 		if c.Type != "bind" {

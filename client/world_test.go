@@ -119,24 +119,32 @@ type end struct {
 	gone bool
 }
 
+// readFromClient returns the payload of a client's next frame, and whether the connection is still open after it.
+func readFromClient(in io.Reader) (payload []byte, open bool) {
+	h, err := ws.ReadHeader(in)
+	if err != nil {
+		return nil, false
+	}
+	payload = make([]byte, min(h.Length, 1<<20))
+	if _, err := io.ReadFull(in, payload); err != nil {
+		return nil, false
+	}
+	ws.Cipher(payload, h.Mask, 0)
+	return payload, h.OpCode != ws.OpClose
+}
+
 func (e *end) read() {
+	defer e.conn.Close()
 	in := bufio.NewReader(e.conn)
-	for {
-		h, err := ws.ReadHeader(in)
-		text := make([]byte, min(h.Length, 1<<20))
-		if err == nil {
-			_, err = io.ReadFull(in, text)
-			ws.Cipher(text, h.Mask, 0)
-		}
+	for open := true; open; {
+		var text []byte
+		text, open = readFromClient(in)
 		e.mu.Lock()
-		if e.gone = err != nil; err == nil {
+		e.gone = text == nil
+		if !e.gone {
 			e.sent = append(e.sent, string(text))
 		}
 		e.mu.Unlock()
-		if err != nil || h.OpCode == ws.OpClose {
-			e.conn.Close()
-			return
-		}
 	}
 }
 
