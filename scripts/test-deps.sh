@@ -2,6 +2,7 @@
 # Installs what the tests need of the machine and says what it does. Quick when
 # everything is there. If something cannot be installed, the tests that need it
 # skip with a reason; with CI set, this script fails instead.
+# With the argument "chart" it adds the API server and Helm 3, for the chart's rollback test.
 # With the argument "cluster" it adds what scripts/bench/kubernetes.sh needs.
 set -u
 cd "$(dirname "$0")/.."
@@ -160,6 +161,10 @@ fi
 [ -x $tools/traefik/bin/traefik ] || conda $tools/traefik traefik
 # For scripts/lint-scripts.sh. The versions are fixed, because newer ones add rules.
 [ -x $tools/linters/bin/mypy ] || conda $tools/linters shellcheck=0.11 ruff=0.16 mypy=2.3
+if [ "${1:-}" = chart ]; then
+	[ -x $tools/apiserver/bin/kube-apiserver ] || conda $tools/apiserver kubernetes-server=1.34 etcd
+	[ -x $tools/helm3/bin/helm ] || conda $tools/helm3 kubernetes-helm=3
+fi
 # containerd is unpacked, because its package would start a service.
 if [ "${1:-}" = cluster ] && [ ! -x $tools/cluster/bin/containerd ]; then
 	dir=$(mktemp -d)

@@ -6,6 +6,7 @@ cd "$(dirname "$0")/.."
 export CGO_ENABLED=0 GOFLAGS="$(go env GOFLAGS) -trimpath '-toolexec=\"$PWD/scripts/go-tool.sh\"'"
 
 go mod download
+scripts/test-deps.sh chart
 scripts/test-prepare-systemd.sh
 scripts/test-kernels.sh --fetch stable
 echo "test-prepare: compiling the end-to-end tests"

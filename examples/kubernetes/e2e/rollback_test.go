@@ -1,4 +1,4 @@
-//go:build e2e && long
+//go:build e2e
 
 package e2e
 
@@ -35,7 +35,7 @@ func tool(t *testing.T, folder, name string) string {
 	t.Helper()
 	path, _ := filepath.Abs(filepath.Join("../../../.tools", folder, "bin", name))
 	if _, err := os.Stat(path); err != nil {
-		t.Skipf("%s is not installed; scripts/test-deps.sh installs it", path)
+		t.Skipf("%s is not installed; make prepare installs it", path)
 	}
 	return path
 }
@@ -55,7 +55,7 @@ func startAPIServer(t *testing.T) *apiServer {
 		}
 	}
 	run := func(name string, args ...string) *testprogram.Process {
-		command := exec.Command(tool(t, "cluster", name), args...)
+		command := exec.Command(tool(t, "apiserver", name), args...)
 		command.Dir = s.dir
 		return testprogram.Run(t, command)
 	}
@@ -148,7 +148,7 @@ func (g gateways) upgradeAndRollBack(values string) {
 }
 
 func TestUpgradesAndRollbacksKeepTheGateways(t *testing.T) {
-	helms := map[string]string{"3": tool(t, "helm3", "helm"), "4": tool(t, "usr", "helm")}
+	helms := map[string]string{"3": tool(t, "helm3", "helm"), "4": "helm"}
 	server := startAPIServer(t)
 	for version, helm := range helms {
 		if out, _ := exec.Command(helm, "version", "--short").Output(); !strings.HasPrefix(string(out), "v"+version+".") {
