@@ -10,13 +10,13 @@ import (
 	"strings"
 	"unicode"
 	"unicode/utf8"
-
-	"golang.org/x/text/unicode/norm"
 )
 
 var (
 	// roundedNumber matches a long number as a spreadsheet displays and saves it.
 	roundedNumber = regexp.MustCompile(`^\d([.,]\d+)?E\+\d+$`)
+	// separateAccent matches the combining diacritical marks.
+	separateAccent = regexp.MustCompile(`[\x{300}-\x{36f}]`)
 	// usualHeading matches the headings that a column of names usually has.
 	usualHeading = regexp.MustCompile(`(?i)^((user|group|message)s?[ _-]?(ids?|names?)?|(uu)?ids?|names?|e-?mail|sub)$`)
 )
@@ -41,7 +41,7 @@ func CheckName(name string, exact bool) error {
 		why = "begins or ends with a blank"
 	case strings.ContainsAny(name, "\ufffd?"):
 		why = "has a placeholder for a character that was lost in another encoding"
-	case !norm.NFC.IsNormalString(name):
+	case separateAccent.MatchString(name):
 		why = "has an accent as a separate character, as macOS may save it"
 	case roundedNumber.MatchString(name):
 		why = "is a number that a spreadsheet has rounded"
