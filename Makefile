@@ -101,12 +101,12 @@ test-kernels: ## test every probe on Debian's kernels in an emulator; about a mi
 test-arm64: ## test the probes and pushd on Debian's arm64 kernels in an emulator; several minutes each
 	@scripts/test-kernels.sh --arm64 $(KERNELS)
 
-prepare: prepare-ci ## fetch and build everything that "make test-all" needs
+prepare: prepare-ci modules ## fetch and build everything that "make test-all" needs
 	@GOGC=400 scripts/test-prepare.sh
 
 # The downloads run beside the compiler.
-prepare-ci: ## the same without the containers, packages and kernels, which .ci/run does not need
-	@$(MAKE) --no-print-directory -j1 deps modules & downloads=$$!; \
+prepare-ci: ## the same without the containers, kernels and dashboards, which .ci/run does not need
+	@$(MAKE) --no-print-directory -j1 deps $(JS)/node_modules/.package-lock.json & downloads=$$!; \
 		GOGC=400 $(MAKE) --no-print-directory -j1 build releases; built=$$?; \
 		wait $$downloads && exit $$built
 
