@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
@@ -39,5 +40,25 @@ func TestMissingCookieIsNamed(t *testing.T) {
 		if err != nil || body.Str("code") != "malformed" || !strings.Contains(body.Str("error"), `the cookie "push" is missing`) {
 			t.Errorf("%s: got %v, %v, want the name of the cookie", header, body, err)
 		}
+	}
+}
+
+// The client sees only in the hello frame that its cookie now belongs to another user.
+func TestHelloNamesTheCookiesUserAfterAWait(t *testing.T) {
+	late := &sessiontest.LateStore{Acks: map[string]uint64{}}
+	r := sessiontest.StartWith(t, false, func(s *conn.Shared) {
+		s.Store.Inbox, s.Store.OpenWait = late, time.Hour
+		s.Store.Expected = func() bool { return true }
+		s.Access.Verifier, s.Logins.TokenCookie, s.Logins.AllowOrigins = sessiontest.Tokens{}, "push", []string{"https://shop.example"}
+	})
+	c := r.Raw()
+	c.Send(sessiontest.Request(push.ProtoStream, "", "Cookie: push=u", "Origin: https://shop.example"))
+	r.Eventually("the login waits", func() bool { return r.Handshakes.Waiting() == 1 })
+	late.Mu.Lock()
+	late.Open = true
+	late.Mu.Unlock()
+	var hello sessiontest.Frame
+	if err := json.NewDecoder(c.Response(200).Body).Decode(&hello); err != nil || hello.Str("user") != "u" {
+		t.Errorf("got %v, %v", hello, err)
 	}
 }

@@ -42,6 +42,8 @@ type waitingLogin struct {
 	since  uint32         `handover:"via Asked"` // ms clock at which the wait began; never 0
 	id     auth.Identity  `handover:"rebuilt"`   // from awaitingPosition on
 	client outcome.Client `handover:"rebuilt"`   // as the request claims
+
+	fromCookie bool `handover:"rebuilt"` // wire.Request.FromCookie, which parsing the request again does not set
 }
 
 func (h *Handshakes) stateOf(slot uint32, c *conn.Conn) loginState {
@@ -57,7 +59,7 @@ func (h *Handshakes) stateOf(slot uint32, c *conn.Conn) loginState {
 // wait puts a login into a waiting state, unless the login is in that state already.
 func (h *Handshakes) wait(slot uint32, r *wire.Request, state loginState, id auth.Identity) loginState {
 	if w := h.waiting[slot]; w == nil || w.state != state {
-		h.waiting[slot] = &waitingLogin{state: state, since: max(1, h.conns.NowMS), id: id, client: h.claimedClient(slot, r)}
+		h.waiting[slot] = &waitingLogin{state: state, since: max(1, h.conns.NowMS), id: id, client: h.claimedClient(slot, r), fromCookie: r.FromCookie}
 		h.waiting[slot].client.User = strings.Clone(h.waiting[slot].client.User)
 		h.conns.Touched(slot)
 		h.conns.Due(slot, conn.DueKeys, retryInterval)
@@ -79,6 +81,9 @@ func (h *Handshakes) Release(slot uint32) {
 // step continues a login as far as possible, and returns its new state. head is the text of the request.
 func (h *Handshakes) step(slot uint32, r *wire.Request, head []byte) loginState {
 	c := h.conns.Conn(slot)
+	if w := h.waiting[slot]; w != nil {
+		r.FromCookie = w.fromCookie
+	}
 	to := finished
 	switch h.stateOf(slot, c) {
 	case awaitingRequest, awaitingKeys:
