@@ -27,7 +27,7 @@ const shortNames = { get: n => letters[n % letters.length] + (n < letters.length
 const core = await minify(readFileSync("dist/index.js", "utf8"), {
   module: true,
   ecma: 2022,
-  compress: { passes: 2, conditionals: false, if_return: false, sequences: false, lhs_constants: false, hoist_funs: true, pure_getters: true, unsafe: true, unsafe_arrows: true },
+  compress: { passes: 2, conditionals: false, if_return: false, sequences: false, lhs_constants: false, pure_getters: true, unsafe: true, unsafe_arrows: true },
   mangle: { nth_identifier: shortNames, properties: { nth_identifier: shortNames, builtins: true, regex: new RegExp(`^(${internal.join("|")})$`) } },
   sourceMap: { content: readFileSync("dist/index.js.map", "utf8"), includeSources: true, url: "index.js.map" },
 });

@@ -2,9 +2,9 @@ import { backoffMs } from "./backoff.js";
 import { claimsOf } from "./claims.js";
 import { errorOf, rethrow } from "./errors.js";
 import { Groups } from "./groups.js";
-import { newInbox, type Inbox } from "./inbox.js";
-import type { Connection, Options, State, Subscription, SubscriptionOptions, Why } from "./api.js";
-import { openSocket, request, targetOf, type Ask, type Events, type Extension, type Frame, type Tell } from "./lines.js";
+import { newInbox } from "./inbox.js";
+import type { Connection, Options, State, Why } from "./api.js";
+import { openSocket, request, targetOf, type Events, type Extension, type Frame } from "./lines.js";
 import { coversStore } from "./position.js";
 
 const steadyMs = 5000; // open for so long, a connection counts as good
@@ -39,559 +39,549 @@ const page = globalThis as Window;
 
 const enum Timer { attempt, silence, answer, token, refresh, ack }
 
-export class Client implements Connection {
-  state: State = "connecting";
-  readonly #home: string; // the URL without its query, with the scheme http or https
-  readonly #query: string[]; // the application's parameters
-  readonly #options: Partial<Options> & Extension;
-  readonly #socket: Options["WebSocket"];
-  readonly #inbox: Inbox;
-  readonly #groups: Groups;
-  readonly #timers = new Map<Timer, ReturnType<typeof setTimeout>>();
-  readonly #life = new AbortController(); // until closed
+/** Opens a connection. Its state is in a closure, which minifies better than fields do, and works behind a reactive proxy. */
+export function newClient(url: string, options: Partial<Options> & Extension): Connection {
+  // Only a relative URL needs the URL class, which is incomplete in React Native.
+  const absolute = /^(http|ws)s?:\/\//.test(url) ? url : new URL(url, page.location?.href).href;
+  const [, base = "", search = ""] = /^([^?#]*)\??([^#]*)/.exec(absolute) ?? [];
+  const home = base.replace(/^ws/, "http"); // the URL without its query, with the scheme http or https
+  const query = search.split("&").filter(parameter => parameter && !parameter.startsWith("subscribe=")); // the application's
+  const socket = options.WebSocket ?? page.WebSocket;
+  let state: State = "connecting";
+  const timers = new Map<Timer, ReturnType<typeof setTimeout>>();
+  const life = new AbortController(); // until closed
 
-  #line = new AbortController(); // the present attempt, and what comes of it
-  #send?: (command: object) => void; // on an open WebSocket
-  #answers = new Map<number, (answer: Frame) => void>(); // of its commands
-  #commands = 0;
-  #opened = 0; // when, 0: not yet
-  #quiet = false; // nothing heard since the timer of silence was set
-  #pingMs = 0;
-  #said = ""; // by the node, of why it will close
+  let line = new AbortController(); // the present attempt, and what comes of it
+  let send: ((command: object) => void) | undefined; // on an open WebSocket
+  const answers = new Map<number, (answer: Frame) => void>(); // of its commands
+  let commands = 0;
+  let opened = 0; // when, 0: not yet
+  let quiet = false; // nothing heard since the timer of silence was set
+  let pingMs = 0;
+  let said = ""; // by the node, of why it will close
 
-  #urls: string[] = []; // to try before its own address, the present one first
-  #at = ""; // where the present attempt goes
-  #until = 0; // when they are too old
-  #advice?: number; // how long to wait if this line breaks, or the node refuses it
+  let detours: string[] = []; // to try before its own address, the present one first
+  let at = ""; // where the present attempt goes
+  let until = 0; // when they are too old
+  let advice: number | undefined; // how long to wait if this line breaks, or the node refuses it
 
-  #pos: string; // of the newest frame
-  #acked: string; // position up to which the node knows that messages were handled
-  #token?: string; // empty if it is in a cookie that refreshCookie has set
-  #last?: string; // the newest token, even after its refusal
-  #refused = false; // the next call of token() must not return it again
-  #subject: unknown; // of the first token
-  #recipient?: string; // the user of the messages so far
-  #fresh = false; // the token has not served yet
-  #early = false; // a login with the token was refused as too early
-  #refreshing?: Promise<unknown>;
-  #tries = 0; // since a connection was good
+  let newest = options.pos ?? ""; // of the newest frame
+  let acked = newest; // position up to which the node knows that messages were handled
+  let token: string | undefined; // empty if it is in a cookie that refreshCookie has set
+  let lastToken: string | undefined; // the newest token, even after its refusal
+  let stale = false; // the next call of token() must not return it again
+  let subject: unknown; // of the first token
+  let recipient: string | undefined; // the user of the messages so far
+  let fresh = false; // the token has not served yet
+  let tooEarly = false; // a login with the token was refused as too early
+  let refreshing: Promise<unknown> | undefined;
+  let tries = 0; // since a connection was good
 
-  readonly #id = String(Math.random()); // tells clients apart in reports without a user
-  readonly #nextReport: Record<string, number> = {}; // by stage
-  #stage = ""; // that the present attempt has reached
-  #down = 0; // when the first attempt of this outage began, or 0
-  #forbidden = false; // by the page's Content-Security-Policy
+  const id = String(Math.random()); // tells clients apart in reports without a user
+  const nextReport: Record<string, number> = {}; // by stage
+  let reached = ""; // the stage that the present attempt has reached
+  let down = 0; // when the first attempt of this outage began, or 0
+  let forbidden = false; // by the page's Content-Security-Policy
 
   // WebSocket is for those whom it reaches. If it fails where a request gets through, requests do.
-  #byRequest = false; // the present attempt
-  #shut = 0; // the last attempts were so many WebSockets that did not reach a node
-  #blocked = false; // a request got through since one did
-  #socketMs = 10_000; // until a WebSocket is tried in place of a working request; doubles with each try
-  #buffered = false; // streams do not arrive before their end
-  #polled = false; // the last open connection used polls
+  let byRequest = false; // the present attempt
+  let shut = 0; // the last attempts were so many WebSockets that did not reach a node
+  let blocked = false; // a request got through since one did
+  let socketMs = 10_000; // until a WebSocket is tried in place of a working request; doubles with each try
+  let buffered = false; // streams do not arrive before their end
+  let polled = false; // the last open connection used polls
 
-  constructor(url: string, options: Partial<Options> & Extension) {
-    // Only a relative URL needs the URL class, which is incomplete in React Native.
-    const absolute = /^(http|ws)s?:\/\//.test(url) ? url : new URL(url, page.location?.href).href;
-    const [, home = "", query = ""] = /^([^?#]*)\??([^#]*)/.exec(absolute) ?? [];
-    this.#home = home.replace(/^ws/, "http");
-    this.#query = query.split("&").filter(parameter => parameter && !parameter.startsWith("subscribe="));
-    this.#options = options;
-    this.#socket = options.WebSocket ?? page.WebSocket;
-    this.#acked = this.#pos = options.pos ?? "";
-    this.#inbox = newInbox(this.#pos, options.concurrent, this.#ackSoon, this.#tell);
-    this.#groups = new Groups(this.#inbox, options, {
-      ask: options.extend?.(this.#ask, this.#reconnect, this.#tell) ?? this.#ask,
-      refresh: this.#refresh,
-      reconnect: this.#reconnect,
-      hasMissed: this.#hasMissed,
-      report: this.#report,
-    });
-    for (const sign of signs) page.addEventListener?.(sign, this.#sign, { signal: this.#life.signal });
-    page.addEventListener?.("securitypolicyviolation", event => {
-      const { blockedURI, disposition } = event as Event & { blockedURI: string; disposition: string };
-      this.#forbidden ||= disposition === "enforce" && this.#at.startsWith(blockedURI.replace(/^ws/, "http").replace(/\?.*/, ""));
-    }, { signal: this.#life.signal });
-    this.#after(Timer.attempt, 0, this.#attempt); // the caller has no connection yet
-  }
+  const inbox = newInbox(newest, options.concurrent, ackSoon, tell);
+  const groups = new Groups(inbox, options, {
+    ask: options.extend?.(ask, reconnect, tell) ?? ask,
+    refresh,
+    reconnect,
+    hasMissed,
+    report: reportError,
+  });
+  for (const sign of signs) page.addEventListener?.(sign, onSign, { signal: life.signal });
+  page.addEventListener?.("securitypolicyviolation", event => {
+    const { blockedURI, disposition } = event as Event & { blockedURI: string; disposition: string };
+    forbidden ||= disposition === "enforce" && at.startsWith(blockedURI.replace(/^ws/, "http").replace(/\?.*/, ""));
+  }, { signal: life.signal });
+  schedule(Timer.attempt, 0, attempt); // the caller has no connection yet
 
-  // A reactive proxy, as in Vue, calls a getter with itself as `this`, and has no private fields. An arrow function keeps its own.
-  readonly passed = (): string => this.#inbox.pos;
-  get pos(): string {
-    return this.passed();
-  }
+  return {
+    get state() { return state; },
+    get pos() { return inbox.pos; },
+    bind: group => groups.bind(group),
+    unbind: group => { groups.unbind(group); },
+    subscribe: (group, handlers) => groups.subscribe(group, handlers),
+    up, check, close,
+  };
 
-  readonly bind = (group: string): Promise<void> => this.#groups.bind(group);
-  readonly unbind = (group: string): void => { this.#groups.unbind(group); };
-  readonly subscribe = (group: string, options: SubscriptionOptions): Subscription => this.#groups.subscribe(group, options);
-
-  readonly up = async (data: unknown): Promise<void> => {
-    const answer = await this.#ask({ type: "up", data });
+  async function up(data: unknown): Promise<void> {
+    const answer = await ask({ type: "up", data });
     if (answer.code) throw errorOf(answer);
-  };
+  }
 
-  readonly check = (): void => {
-    if (this.state === "waiting") void this.#attempt();
-    if (this.state === "open") this.#probe();
-  };
+  function check(): void {
+    if (state === "waiting") void attempt();
+    if (state === "open") probe();
+  }
 
-  readonly close = (): void => {
-    this.#ack();
-    this.state = "closed";
-    this.#end();
-    this.#inbox.clear();
-  };
+  function close(): void {
+    ack();
+    state = "closed";
+    end();
+    inbox.clear();
+  }
 
-  readonly #fetch: typeof fetch = (url, init) => {
-    const { credentials } = this.#options;
-    return (this.#options.fetch ?? fetch)(url, { ...init, ...credentials && { credentials } });
-  };
+  function httpFetch(target: Parameters<typeof fetch>[0], init?: RequestInit): Promise<Response> {
+    const { credentials } = options;
+    return (options.fetch ?? fetch)(target, { ...init, ...credentials && { credentials } });
+  }
 
   // A page was woken, or its network has changed.
-  readonly #sign = ({ type }: Event): void => {
+  function onSign({ type }: Event): void {
     if (type === "pagehide") { // with an open line the browser could not keep it to go back to
-      this.#ack();
-      this.#lost(1001, type, foreverMs);
+      ack();
+      lost(1001, type, foreverMs);
     } else if (type === "visibilitychange" && page.document?.hidden) {
       return;
-    } else if (this.state === "open") {
-      this.#probe();
-    } else if (type === "online" || this.state === "waiting" && type !== "offline") {
-      this.#after(Timer.attempt, Math.random() * 1000, this.#attempt); // others are woken too
+    } else if (state === "open") {
+      probe();
+    } else if (type === "online" || state === "waiting" && type !== "offline") {
+      schedule(Timer.attempt, Math.random() * 1000, attempt); // others are woken too
     }
-  };
+  }
 
-  #set(state: State, why?: Why): void {
-    if (this.state === state && state !== "waiting") return;
-    this.state = state;
+  function setState(next: State, why?: Why): void {
+    if (state === next && next !== "waiting") return;
+    state = next;
     try {
-      this.#options.onState?.(state, why);
+      options.onState?.(state, why);
     } catch (error) {
       rethrow(error);
     }
   }
 
-  readonly #report = (refusal: Frame): void => {
+  function reportError(refusal: Frame): void {
     try {
-      (this.#options.onError ?? console.error)(errorOf(refusal));
+      (options.onError ?? console.error)(errorOf(refusal));
     } catch (thrown) {
       rethrow(thrown);
     }
-  };
+  }
 
   /** Tells the nodes that the user is not served. A report has nothing of the application's data. */
-  readonly #tell: Tell = (stage, reason, waited = 0) => {
-    const now = Date.now(), { reportUrl } = this.#options;
-    if (now < (this.#nextReport[stage] ?? 0) || page.navigator?.onLine === false) return;
-    this.#nextReport[stage] = now + Math.min(reportMaxMs, reportMs + (this.#opened ? 0 : waited));
-    const client = ["client=", "version="].flatMap(name => this.#query.find(parameter => parameter.startsWith(name))?.slice(name.length) ?? []).join("/");
-    const report = { type: "report", stage, reason, waited_ms: waited, client: (client || page.navigator?.userAgent)?.slice(0, 200), id: this.#id };
-    if (this.#opened && this.#send) void this.#ask(report);
-    else void this.#post(stage, reportUrl ?? this.#home + "?report=1", { ...report, ...!reportUrl && { token: this.#token } });
-  };
+  function tell(stage: string, reason: string, waited = 0): void {
+    const now = Date.now(), { reportUrl } = options;
+    if (now < (nextReport[stage] ?? 0) || page.navigator?.onLine === false) return;
+    nextReport[stage] = now + Math.min(reportMaxMs, reportMs + (opened ? 0 : waited));
+    const client = ["client=", "version="].flatMap(name => query.find(parameter => parameter.startsWith(name))?.slice(name.length) ?? []).join("/");
+    const report = { type: "report", stage, reason, waited_ms: waited, client: (client || page.navigator?.userAgent)?.slice(0, 200), id };
+    if (opened && send) void ask(report);
+    else void post(stage, reportUrl ?? home + "?report=1", { ...report, ...!reportUrl && { token } });
+  }
 
   /** A body of plain text needs no preflight, so a report also leaves a page whose origin the node does not list. */
-  async #post(stage: string, url: string, report: object): Promise<void> {
+  async function post(stage: string, target: string, report: object): Promise<void> {
     try {
-      const { ok } = await this.#fetch(url, { method: "POST", body: JSON.stringify(report), keepalive: true });
-      if (!ok) this.#nextReport[stage] = Date.now() + reportMaxMs;
+      const { ok } = await httpFetch(target, { method: "POST", body: JSON.stringify(report), keepalive: true });
+      if (!ok) nextReport[stage] = Date.now() + reportMaxMs;
     } catch { /* the next report follows by itself */ }
   }
 
-  #after(timer: Timer, ms: number, then: () => unknown): void {
-    this.#stop(timer);
-    this.#timers.set(timer, setTimeout(then, Math.min(ms, foreverMs)));
+  function schedule(timer: Timer, ms: number, then: () => unknown): void {
+    stop(timer);
+    timers.set(timer, setTimeout(then, Math.min(ms, foreverMs)));
   }
 
-  #stop(timer: Timer): void {
-    clearTimeout(this.#timers.get(timer));
-    this.#timers.delete(timer);
+  function stop(timer: Timer): void {
+    clearTimeout(timers.get(timer));
+    timers.delete(timer);
   }
 
-  #hangUp(): void {
-    this.#line.abort("closed"); // an exception would cost a stack trace
-    for (const [timer] of this.#timers) this.#stop(timer);
-    this.#send = undefined;
-    for (const answer of this.#answers.values()) answer(unsent("no_connection"));
-    this.#early = false;
-    if (this.#steady()) this.#tries = 0;
-    this.#opened = 0;
+  function hangUp(): void {
+    line.abort("closed"); // an exception would cost a stack trace
+    for (const [timer] of timers) stop(timer);
+    send = undefined;
+    for (const answer of answers.values()) answer(unsent("no_connection"));
+    tooEarly = false;
+    if (steady()) tries = 0;
+    opened = 0;
   }
 
-  #steady(): boolean {
-    return !!this.#opened && Date.now() - this.#opened > steadyMs;
+  function steady(): boolean {
+    return !!opened && Date.now() - opened > steadyMs;
   }
 
   /** Replaces the request, because its groups have changed. Calls in the same turn share the new request. */
-  readonly #reconnect = (newToken?: boolean, refused = false): void => {
-    if (this.state !== "open" && this.state !== "connecting") return;
-    if (newToken) this.#token = undefined;
-    this.#refused ||= refused;
-    this.#hangUp();
-    this.#after(Timer.attempt, 0, this.#attempt);
-    this.#set("connecting");
-  };
-
-  readonly #attempt = async (): Promise<void> => {
-    this.#hangUp();
-    const { signal } = this.#line = new AbortController();
-    this.#set("connecting");
-    if (this.state === "closed") return; // by the handler
-    // The longer it has failed, the more others wait for the same node.
-    this.#after(Timer.attempt, 10_000 + backoffMs(this.#tries), this.#timedOut);
-    try {
-      this.#byRequest = false; // a slow token says nothing about streams
-      this.#fresh = false;
-      this.#down ||= Date.now();
-      this.#stage = "token";
-      const renews = this.#token === undefined && (this.#options.token ?? this.#options.refreshCookie);
-      if (!renews || await this.#renew(signal)) await this.#open(signal);
-    } catch (error) {
-      if (signal.aborted) return;
-      this.#token = undefined; // it may be what no line takes
-      this.#lost(1006, String(error));
-    }
-  };
-
-  /** A proxy may be buffering a stream that times out, so a poll follows at once. */
-  readonly #timedOut = (): void => {
-    const stream = this.#byRequest && !this.#buffered, shut = this.#shut;
-    if (this.#byRequest) this.#buffered = stream || this.#polled;
-    this.#lost(1006, "timed out", stream ? 0 : undefined);
-    if (stream) this.#shut = shut;
-  };
-
-  /** Gets a new token or cookie; false if there is none or it comes too late. */
-  async #renew(signal: AbortSignal): Promise<boolean> {
-    const token = (await this.#options.token?.(signal, this.#refused))?.trim() ?? ""; // a newline is not allowed in a WebSocket's subprotocol
-    const loggedIn = this.#options.token ? token : await this.#options.refreshCookie?.(signal) !== false;
-    if (signal.aborted) return false;
-    if (!loggedIn) {
-      this.#end({ reason: this.#options.token ? "no token" : "no cookie" });
-      return false;
-    }
-    if (token.startsWith("<")) throw new Error("the token function returned HTML");
-    const subject = claimsOf(token).sub;
-    this.#subject ??= subject;
-    if (subject && subject !== this.#subject) {
-      this.#end({ reason: "user changed" });
-      return false;
-    }
-    this.#refused = token === this.#last; // it comes from a cache
-    this.#token = this.#last = token;
-    return this.#fresh = true;
+  function reconnect(newToken?: boolean, refused = false): void {
+    if (state !== "open" && state !== "connecting") return;
+    if (newToken) token = undefined;
+    stale ||= refused;
+    hangUp();
+    schedule(Timer.attempt, 0, attempt);
+    setState("connecting");
   }
 
-  async #open(signal: AbortSignal): Promise<void> {
+  async function attempt(): Promise<void> {
+    hangUp();
+    const { signal } = line = new AbortController();
+    setState("connecting");
+    if (state === "closed") return; // by the handler
+    // The longer it has failed, the more others wait for the same node.
+    schedule(Timer.attempt, 10_000 + backoffMs(tries), timedOut);
+    try {
+      byRequest = false; // a slow token says nothing about streams
+      fresh = false;
+      down ||= Date.now();
+      reached = "token";
+      const renews = token === undefined && (options.token ?? options.refreshCookie);
+      if (!renews || await renew(signal)) await open(signal);
+    } catch (error) {
+      if (signal.aborted) return;
+      token = undefined; // it may be what no line takes
+      lost(1006, String(error));
+    }
+  }
+
+  /** A proxy may be buffering a stream that times out, so a poll follows at once. */
+  function timedOut(): void {
+    const stream = byRequest && !buffered, before = shut;
+    if (byRequest) buffered = stream || polled;
+    lost(1006, "timed out", stream ? 0 : undefined);
+    if (stream) shut = before;
+  }
+
+  /** Gets a new token or cookie; false if there is none or it comes too late. */
+  async function renew(signal: AbortSignal): Promise<boolean> {
+    const text = (await options.token?.(signal, stale))?.trim() ?? ""; // a newline is not allowed in a WebSocket's subprotocol
+    const loggedIn = options.token ? text : await options.refreshCookie?.(signal) !== false;
+    if (signal.aborted) return false;
+    if (!loggedIn) {
+      end({ reason: options.token ? "no token" : "no cookie" });
+      return false;
+    }
+    if (text.startsWith("<")) throw new Error("the token function returned HTML");
+    const { sub } = claimsOf(text);
+    subject ??= sub;
+    if (sub && sub !== subject) {
+      end({ reason: "user changed" });
+      return false;
+    }
+    stale = text === lastToken; // it comes from a cache
+    token = lastToken = text;
+    return fresh = true;
+  }
+
+  async function open(signal: AbortSignal): Promise<void> {
     const on: Events = {
-      frame: frame => { if (!signal.aborted) this.#frame(frame); },
-      end: (code, reason, pause) => { if (!signal.aborted) this.#lost(code, this.#said || reason, this.#said ? this.#advice : pause); },
+      frame: frame => { if (!signal.aborted) onFrame(frame); },
+      end: (code, reason, pause) => { if (!signal.aborted) lost(code, said || reason, said ? advice : pause); },
     };
-    this.#said = "";
-    this.#stage = "connect";
-    this.#byRequest = !this.#socket || this.#shut > (this.#blocked ? 0 : 1);
-    if (Date.now() > this.#until) this.#urls = [];
-    this.#at = this.#urls[0] ?? this.#home;
-    if (!this.#urls.length && this.#home.endsWith("/v1/dispatch")) {
-      await request(this.#fetch, [this.#address()], this.#token, signal, { ...on, frame: answer => { this.#steer(answer); } });
-      if (!this.#urls.length) on.end(1006, "no address");
-      if (!signal.aborted) await this.#open(signal);
+    said = "";
+    reached = "connect";
+    byRequest = !socket || shut > (blocked ? 0 : 1);
+    if (Date.now() > until) detours = [];
+    at = detours[0] ?? home;
+    if (!detours.length && home.endsWith("/v1/dispatch")) {
+      await request(httpFetch, [address()], token, signal, { ...on, frame: answer => { steer(answer); } });
+      if (!detours.length) on.end(1006, "no address");
+      if (!signal.aborted) await open(signal);
       return;
     }
-    let poll = this.#byRequest && this.#buffered ? 1 : 0; // seconds; the first one shows whether it gets through
+    let poll = byRequest && buffered ? 1 : 0; // seconds; the first one shows whether it gets through
     do {
-      await this.#options.prepare?.(this.#byRequest, poll);
+      await options.prepare?.(byRequest, poll);
       if (signal.aborted) return;
-      const target = targetOf(this.#address(poll), this.#groups.parameters(this.#byRequest));
-      if (this.#socket && !this.#byRequest) {
-        this.#send = openSocket(this.#socket, target, this.#token, signal, on);
+      const target = targetOf(address(poll), groups.parameters(byRequest));
+      if (socket && !byRequest) {
+        send = openSocket(socket, target, token, signal, on);
         return;
       }
-      await request(this.#fetch, target, this.#token, signal, on);
-      poll &&= Math.ceil(this.#pingMs / 1000);
-    } while (poll && this.#opened && signal === this.#line.signal);
+      await request(httpFetch, target, token, signal, on);
+      poll &&= Math.ceil(pingMs / 1000);
+    } while (poll && opened && signal === line.signal);
     on.end(1006, "the response ended");
   }
 
   /** Notes where to go next. A token that went by TLS goes nowhere without. */
-  #steer({ urls = [], ttl_ms = drainMs }: Frame): void {
-    this.#urls = urls.filter(url => url.startsWith("https:") || !this.#home.startsWith("https:"));
-    this.#until = Date.now() + ttl_ms;
+  function steer({ urls = [], ttl_ms = drainMs }: Frame): void {
+    detours = urls.filter(url => url.startsWith("https:") || !home.startsWith("https:"));
+    until = Date.now() + ttl_ms;
   }
 
-  #address(poll?: number): string {
-    return this.#url({
+  function address(poll?: number): string {
+    return urlWith({
       resume: 1,
       reports: 1,
       ping: "text",
       // A network asks for adaptive heartbeats, but Chrome stops an extension's worker after 30 s without a message.
       ...!page.chrome?.runtime?.id && { network: page.navigator?.connection?.type ?? "other" },
-      last: this.#pos,
-      ...this.pos !== this.#pos && { ack: 0 }, // a position acknowledges the messages before it, but handlers have not finished them
+      last: newest,
+      ...inbox.pos !== newest && { ack: 0 }, // a position acknowledges the messages before it, but handlers have not finished them
       ...poll && { poll },
-      ...!this.#options.onMessage && { tries: 0 }, // messages that reach no handler must not be parked
+      ...!options.onMessage && { tries: 0 }, // messages that reach no handler must not be parked
     });
   }
 
-  #url(own: Record<string, string | number>): string {
-    return `${this.#at}?${[
-      ...this.#query.filter(parameter => !(parameter.replace(/=.*/, "") in own)),
+  function urlWith(own: Record<string, string | number>): string {
+    return `${at}?${[
+      ...query.filter(parameter => !(parameter.replace(/=.*/, "") in own)),
       ...Object.entries(own).map(([name, value]) => `${name}=${encodeURIComponent(value)}`),
     ].join("&")}`;
   }
 
-  #frame(frame: Frame): void {
-    if (!this.#opened && !frame.type) { // a node starts with a hello or an error
-      this.#lost(1006, "the response is not from a node");
+  function onFrame(frame: Frame): void {
+    if (!opened && !frame.type) { // a node starts with a hello or an error
+      lost(1006, "the response is not from a node");
       return;
     }
     if (frame.user && (frame.type === "hello" || !frame.type && frame.pos)) { // a cookie does not show its user
-      this.#recipient ??= frame.user;
-      if (frame.user !== this.#recipient) {
-        this.#end({ reason: "user changed" });
+      recipient ??= frame.user;
+      if (frame.user !== recipient) {
+        end({ reason: "user changed" });
         return;
       }
     }
     if (frame.store_seq) frame.storeSeq = frame.store_seq;
-    this.#options.onFrame?.(frame);
-    this.#quiet = false;
-    this.#stop(Timer.answer);
-    this.#pos = frame.pos ?? this.#pos;
-    this.#pingMs = frame.ping_ms ?? this.#pingMs;
-    if (!this.#opened) this.#advice = frame.retry_ms; // of a hello or a refusal
-    if (frame.ref) this.#answers.get(frame.ref)?.(frame);
-    else if (frame.type === "drain") this.#steer(frame);
-    else if (frame.type === "close") this.#lost(Number(frame.code), String(frame.reason));
-    else if (frame.type === "error" && !this.#opened) this.#said = `${frame.code}: ${frame.message}`;
-    else if (frame.type === "error") this.#report(frame);
-    else this.#groups.receive(frame);
-    if (frame.type === "hello") this.#hello(frame);
-    else if (frame.ping_ms) this.#listen();
+    options.onFrame?.(frame);
+    quiet = false;
+    stop(Timer.answer);
+    newest = frame.pos ?? newest;
+    pingMs = frame.ping_ms ?? pingMs;
+    if (!opened) advice = frame.retry_ms; // of a hello or a refusal
+    if (frame.ref) answers.get(frame.ref)?.(frame);
+    else if (frame.type === "drain") steer(frame);
+    else if (frame.type === "close") lost(Number(frame.code), String(frame.reason));
+    else if (frame.type === "error" && !opened) said = `${frame.code}: ${frame.message}`;
+    else if (frame.type === "error") reportError(frame);
+    else groups.receive(frame);
+    if (frame.type === "hello") hello(frame);
+    else if (frame.ping_ms) listen();
   }
 
-  #hello({ ping_ms, ttl_ms, pos, subscribed, refused }: Frame): void {
-    if (this.#byRequest && this.#socket && !this.#blocked) {
-      this.#trySocket();
+  function hello({ ping_ms, ttl_ms, pos, subscribed, refused }: Frame): void {
+    if (byRequest && socket && !blocked) {
+      trySocket();
       return;
     }
-    this.#pingMs = ping_ms ?? 25_000;
-    if (!this.#opened && this.pos === pos) this.#acked = pos; // the node knows its own position
-    if (this.#opened) { // the next poll
-      this.#groups.connected(subscribed, refused, true);
+    pingMs = ping_ms ?? 25_000;
+    if (!opened && inbox.pos === pos) acked = pos; // the node knows its own position
+    if (opened) { // the next poll
+      groups.connected(subscribed, refused, true);
       return;
     }
-    this.#opened = Date.now();
-    this.#down = 0;
-    this.#forbidden = false;
-    this.#blocked &&= this.#byRequest;
+    opened = Date.now();
+    down = 0;
+    forbidden = false;
+    blocked &&= byRequest;
     // An overloaded node fails WebSockets just as a firewall does, so the fallback is not for good.
-    if (this.#blocked) this.#after(Timer.attempt, this.#socketMs * (1 + Math.random()), this.#trySocket);
-    else this.#stop(Timer.attempt);
-    this.#polled = this.#byRequest && this.#buffered;
-    this.#listen();
-    this.#renewIn(ttl_ms);
-    this.#groups.connected(subscribed, refused);
-    if (this.#opened) this.#set("open"); // unless a handler has ended the connection
+    if (blocked) schedule(Timer.attempt, socketMs * (1 + Math.random()), trySocket);
+    else stop(Timer.attempt);
+    polled = byRequest && buffered;
+    listen();
+    renewIn(ttl_ms);
+    groups.connected(subscribed, refused);
+    if (opened) setState("open"); // unless a handler has ended the connection
   }
 
   /** Replaces a request that got through with a WebSocket. If that fails, a request follows at once. */
-  readonly #trySocket = (): void => {
-    this.#socketMs *= 2;
-    this.#blocked = true; // unless the WebSocket opens
-    this.#shut = 0;
-    this.#tries = 0; // the node is reachable, so the failures were those of other transports
-    void this.#attempt();
-  };
+  function trySocket(): void {
+    socketMs *= 2;
+    blocked = true; // unless the WebSocket opens
+    shut = 0;
+    tries = 0; // the node is reachable, so the failures were those of other transports
+    void attempt();
+  }
 
   /** Sees to it that something is heard; a timer that is late has slept. */
-  #listen(): void {
-    const due = Date.now() + this.#pingMs;
-    this.#after(Timer.silence, this.#pingMs, () => {
-      if (this.#quiet || Date.now() > due + answerMs) this.#probe();
-      this.#quiet = true;
-      this.#ack();
-      this.#listen();
+  function listen(): void {
+    const due = Date.now() + pingMs;
+    schedule(Timer.silence, pingMs, () => {
+      if (quiet || Date.now() > due + answerMs) probe();
+      quiet = true;
+      ack();
+      listen();
     });
   }
 
   /** Tells what was handled, so that stored messages do not come again to a page without a position. */
-  #ack(): void {
-    if (!this.#opened || this.pos === this.#acked) return;
-    this.#acked = this.pos;
-    if (!this.#token && this.#query.includes("guest=1")) return; // the node keeps nothing for a guest
-    if (this.#send) {
-      this.#send({ type: "ack", pos: this.pos });
-    } else if (coversStore(this.pos)) {
-      void this.#askByRequest({ last: this.pos, ack: "only" }).then(({ code }) => {
-        if (code) this.#acked = ""; // the next heartbeat tries again
+  function ack(): void {
+    if (!opened || inbox.pos === acked) return;
+    acked = inbox.pos;
+    if (!token && query.includes("guest=1")) return; // the node keeps nothing for a guest
+    if (send) {
+      send({ type: "ack", pos: inbox.pos });
+    } else if (coversStore(inbox.pos)) {
+      void askByRequest({ last: inbox.pos, ack: "only" }).then(({ code }) => {
+        if (code) acked = ""; // the next heartbeat tries again
       });
     }
   }
 
-  readonly #ackSoon = (urgent: boolean): void => {
-    if (urgent && this.#send) this.#ack();
-    if (!this.#opened || this.pos === this.#acked || !coversStore(this.pos) || this.#timers.has(Timer.ack)) return;
-    this.#after(Timer.ack, ackMs, () => {
-      this.#stop(Timer.ack);
-      this.#ack();
+  function ackSoon(urgent: boolean): void {
+    if (urgent && send) ack();
+    if (!opened || inbox.pos === acked || !coversStore(inbox.pos) || timers.has(Timer.ack)) return;
+    schedule(Timer.ack, ackMs, () => {
+      stop(Timer.ack);
+      ack();
     });
-  };
+  }
 
-  /** Makes a request in place of a command, and resolves like `#ask`. The request outlives the page. */
-  async #askByRequest(parameters: Record<string, string | number>): Promise<Frame> {
+  /** Makes a request in place of a command, and resolves like `ask`. The request outlives the page. */
+  async function askByRequest(parameters: Record<string, string | number>): Promise<Frame> {
     let answer: Frame = {};
     const limit = (AbortSignal as Partial<typeof AbortSignal>).timeout?.(requestMs); // React Native may lack it
-    await request((address, init) => this.#fetch(address, { ...init, keepalive: true }), [this.#url({ ...parameters, tries: 0 })], this.#token, limit, {
+    await request((target, init) => httpFetch(target, { ...init, keepalive: true }), [urlWith({ ...parameters, tries: 0 })], token, limit, {
       frame: frame => { if (frame.ref) answer = frame; },
       end: code => { answer = { code }; },
     });
     return answer;
   }
 
-  readonly #hasMissed = async (group: string, after: number): Promise<boolean> => {
-    const { messages, missed } = await (this.#send
-      ? this.#ask({ type: "history", group, after, resume: true })
-      : this.#askByRequest({ subscribe: group + "@", history: after, history_resume: 1 }));
+  async function hasMissed(group: string, after: number): Promise<boolean> {
+    const { messages, missed } = await (send
+      ? ask({ type: "history", group, after, resume: true })
+      : askByRequest({ subscribe: group + "@", history: after, history_resume: 1 }));
     return messages?.length !== 0 || !!missed;
-  };
+  }
 
   /** Ends the connection unless the node answers a ping. */
-  #probe(again = true): void {
-    if (this.#timers.has(Timer.answer)) return;
-    this.#send?.({ type: "ping" });
+  function probe(again = true): void {
+    if (timers.has(Timer.answer)) return;
+    send?.({ type: "ping" });
     const due = Date.now() + answerMs;
-    this.#after(Timer.answer, answerMs, () => {
-      this.#stop(Timer.answer);
+    schedule(Timer.answer, answerMs, () => {
+      stop(Timer.answer);
       // After a sleep the answer may be unread. In a throttled tab every timer is late, so ask only once more.
-      if (again && Date.now() > due + 1000) this.#probe(false);
-      else this.#lost(1006, "silence");
+      if (again && Date.now() > due + 1000) probe(false);
+      else lost(1006, "silence");
     });
   }
 
   /** Logs in with a new token before the present one expires. Only a new request can show a new cookie or certificate. */
-  #renewIn(ttl?: number): void {
-    if (!ttl || !this.#send || !this.#options.token) return;
+  function renewIn(ttl?: number): void {
+    if (!ttl || !send || !options.token) return;
     const margin = Math.min(ttl / 2, 30_000 * (1 + Math.random()));
-    const attempt = (): void => {
-      this.#after(Timer.token, 5000, attempt); // unless this login succeeds
-      void this.#refresh(false);
+    const again = (): void => {
+      schedule(Timer.token, 5000, again); // unless this login succeeds
+      void refresh(false);
     };
-    this.#after(Timer.token, ttl - margin, attempt);
+    schedule(Timer.token, ttl - margin, again);
   }
 
   /** Logs in with a new token, which may have more rights. Callers at the same time share one request for it. */
-  readonly #refresh = async (refused: boolean): Promise<boolean> => {
-    if (!this.#options.token) return false;
-    await (this.#refreshing ??= new Promise<void>(resolve => {
+  async function refresh(refused: boolean): Promise<boolean> {
+    if (!options.token) return false;
+    await (refreshing ??= new Promise<void>(resolve => {
       const request = new AbortController();
-      const done = this.#await(++this.#commands, () => {
+      const done = awaitAnswer(++commands, () => {
         request.abort();
         resolve();
       });
-      this.#refused ||= refused;
-      this.#after(Timer.refresh, refreshMs, done);
-      void this.#login(request.signal).then(done);
-    }).then(() => { this.#refreshing = undefined; }));
+      stale ||= refused;
+      schedule(Timer.refresh, refreshMs, done);
+      void login(request.signal).then(done);
+    }).then(() => { refreshing = undefined; }));
     return true;
-  };
+  }
 
-  async #login(signal: AbortSignal): Promise<void> {
+  async function login(signal: AbortSignal): Promise<void> {
     let answer: Frame;
     try {
-      if (!this.#early && (!await this.#renew(signal) || this.#refused)) return;
-      answer = await this.#ask({ type: "login", token: this.#token });
+      if (!tooEarly && (!await renew(signal) || stale)) return;
+      answer = await ask({ type: "login", token });
     } catch (error) {
       answer = { code: "token", message: `no new token: ${error}` };
     }
     if (signal.aborted) return;
-    this.#early = early(answer.message);
+    tooEarly = early(answer.message);
     if (answer.code) {
-      this.#refused = true;
-      this.#report(answer);
+      stale = true;
+      reportError(answer);
       return;
     }
-    this.#stop(Timer.token);
-    this.#renewIn(answer.ttl_ms);
-    this.#groups.recheck(answer);
+    stop(Timer.token);
+    renewIn(answer.ttl_ms);
+    groups.recheck(answer);
   }
 
   /** Sends a command. Always resolves: with the node's answer, or with an error of the client. */
-  readonly #ask: Ask = command => {
+  function ask(command: object): Promise<Frame> {
     return new Promise(resolve => {
-      if (!this.#opened || !this.#send) {
-        resolve(unsent(this.#opened ? "no_websocket" : "no_connection"));
+      if (!opened || !send) {
+        resolve(unsent(opened ? "no_websocket" : "no_connection"));
         return;
       }
-      const ref = ++this.#commands;
+      const ref = ++commands;
       try {
-        this.#send({ ...command, ref });
-        this.#await(ref, resolve);
+        send({ ...command, ref });
+        awaitAnswer(ref, resolve);
       } catch (error) {
         resolve({ code: "bad_json", message: String(error) });
       }
     });
-  };
+  }
 
   /** Calls f with the answer to a command, or when the connection ends. Returns a function that ends the wait. */
-  #await(ref: number, f: (answer: Frame) => void): () => void {
+  function awaitAnswer(ref: number, f: (answer: Frame) => void): () => void {
     const done = (answer: Frame = {}): void => {
-      this.#answers.delete(ref);
+      answers.delete(ref);
       f(answer);
     };
-    this.#answers.set(ref, done);
+    answers.set(ref, done);
     return done;
   }
 
   /** The line has ended: comes back after a while, unless a back end has sent the user away. */
-  #lost(code: number, reason: string, pause?: number): void {
-    const good = this.#steady();
-    this.#shut = this.#opened || this.#byRequest || code >= 4000 ? 0 : this.#shut + 1;
-    if (!this.#opened) this.#failed(code, reason);
-    if (this.#blocked && this.#shut === 1 && code === 1006) pause ??= 0; // WebSockets are still blocked
-    this.#hangUp();
+  function lost(code: number, reason: string, pause?: number): void {
+    const good = steady();
+    shut = opened || byRequest || code >= 4000 ? 0 : shut + 1;
+    if (!opened) failed(code, reason);
+    if (blocked && shut === 1 && code === 1006) pause ??= 0; // WebSockets are still blocked
+    hangUp();
     if (good) {
-      this.#fresh = false;
-      if (code === 1006 && reason !== "silence") pause ??= this.#advice;
-    } else if (this.#urls[0] === this.#at) {
-      this.#urls.shift();
+      fresh = false;
+      if (code === 1006 && reason !== "silence") pause ??= advice;
+    } else if (detours[0] === at) {
+      detours.shift();
     }
     if (code === 4001) {
-      this.#end({ code, reason });
-      if (!this.#options.onState) this.#report({ code: "closed", message: reason });
+      end({ code, reason });
+      if (!options.onState) reportError({ code: "closed", message: reason });
       return;
     }
     const needsToken = code === 4201 || code === 4000 && !early(reason);
-    if (needsToken) this.#options.onRefused?.();
-    if (needsToken && this.#token !== undefined) {
-      this.#token = undefined;
-      this.#refused = true;
-      if (!this.#fresh) {
-        void this.#attempt(); // with a new token
+    if (needsToken) options.onRefused?.();
+    if (needsToken && token !== undefined) {
+      token = undefined;
+      stale = true;
+      if (!fresh) {
+        void attempt(); // with a new token
         return;
       }
     }
-    if (code >= 4100 && code < 4200) this.#tries = Math.max(this.#tries, 3);
+    if (code >= 4100 && code < 4200) tries = Math.max(tries, 3);
     const offline = page.navigator?.onLine === false && offlineMs;
-    const retryMs = Math.round(pause ?? (offline || Math.random() * backoffMs(++this.#tries)));
-    this.#after(Timer.attempt, retryMs, this.#attempt);
-    if (code >= 4000 && code < 4100 || needsToken && !good) this.#report({ code: "refused", message: reason });
-    if (this.state !== "closed") this.#set("waiting", { code, reason, retryMs }); // onError may have closed it
+    const retryMs = Math.round(pause ?? (offline || Math.random() * backoffMs(++tries)));
+    schedule(Timer.attempt, retryMs, attempt);
+    if (code >= 4000 && code < 4100 || needsToken && !good) reportError({ code: "refused", message: reason });
+    if (state !== "closed") setState("waiting", { code, reason, retryMs }); // onError may have closed it
   }
 
   /** Reports an attempt that has failed, unless a node has refused it and so knows of it. */
-  #failed(code: number, reason: string): void {
-    if (code === 1001 || page.navigator?.onLine === false) this.#down = 0; // the page is hidden, or the device is offline
-    const waited = Date.now() - this.#down, proxy = /from a (proxy|node)$/.test(reason);
-    if (!this.#down || waited < outageMs || !proxy && (code !== 1006 || /^[a-z_]+: /.test(reason))) return;
-    const connects = this.#stage === "connect";
-    this.#tell(this.#stage, connects && this.#forbidden ? "csp" : reason === "timed out" ? "timeout" : proxy ? "proxy" : connects ? "network" : "error", waited);
+  function failed(code: number, reason: string): void {
+    if (code === 1001 || page.navigator?.onLine === false) down = 0; // the page is hidden, or the device is offline
+    const waited = Date.now() - down, proxy = /from a (proxy|node)$/.test(reason);
+    if (!down || waited < outageMs || !proxy && (code !== 1006 || /^[a-z_]+: /.test(reason))) return;
+    const connects = reached === "connect";
+    tell(reached, connects && forbidden ? "csp" : reason === "timed out" ? "timeout" : proxy ? "proxy" : connects ? "network" : "error", waited);
   }
 
   /** Ends it for good. What has arrived is still handled. */
-  #end(why?: Why): void {
-    this.#hangUp();
-    this.#groups.close();
-    this.#life.abort();
-    this.#set("closed", why);
+  function end(why?: Why): void {
+    hangUp();
+    groups.close();
+    life.abort();
+    setState("closed", why);
   }
 }

@@ -1,5 +1,5 @@
 import type { Connection, Options } from "./api.js";
-import { Client } from "./client.js";
+import { newClient } from "./client.js";
 
 export type { Connection, Gap, Message, Options, Presence, PushError, SocketClass, State, Subscription, SubscriptionOptions, Why } from "./api.js";
 
@@ -10,5 +10,5 @@ export type { Connection, Gap, Message, Options, Presence, PushError, SocketClas
  * With that of `/v1/dispatch` the fleet is asked where to connect.
  */
 export function connect(url: string, options: Partial<Options> = {}): Connection {
-  return new Client(url, options);
+  return newClient(url, options);
 }
