@@ -161,7 +161,7 @@ type Client struct {
 	acked     string    // position up to which the node knows that messages were handled
 	groups    map[string]*group
 	removed   map[string]*group // by a back end; they return with a gap and their next message
-	unheld    map[string]bool   // groups whose messages have arrived without a subscription
+	unheld    map[string]bool   // groups that the connection is in without a subscription
 	refused   map[string]*group // on this connection; the node counts it as unserved until it sends unbind
 	positions map[string]string // by group, or "" for broadcasts; see assigned.go
 	ids       []string          // of the latest connections, the newest last

@@ -24,6 +24,7 @@ type group struct {
 	offered  bool   // a request has had the chance to resume the group
 	missed   bool   // messages are missing, and the gap is still to be queued
 	removed  bool   // by a back end, and the node has not confirmed the group since
+	invited  bool   // the application has asked for it again while there was no connection to hear of a removal
 
 	postponed bool // the node has refused the group for now, and the line waits before it asks again
 	failures  int  // such refusals in a row
@@ -80,6 +81,7 @@ func (c *Client) hold(name string) *group {
 		delete(c.refused, name)
 		delete(c.removed, name) // the new holder replaces the subscriptions that the removal has ended
 	}
+	g.invited = g.invited || c.line == nil || c.line.ctx.Err() != nil
 	if l := c.line; l != nil && (isNew || g.removed) {
 		l.tasks.Go(func() { c.join(l, g) }) // ends with the line
 	}
@@ -102,17 +104,26 @@ func (c *Client) release(g *group) {
 	delete(c.refused, g.name)
 	g.settle(fmt.Errorf("%s: left the group before the join completed", g.name))
 	if l := c.line; l != nil {
-		l.tasks.Go(func() { c.leave(l, g.name) })
+		c.leave(l, g.name)
 	}
 }
 
-// leave sends unbind, unless the application wants the group again.
+// leave sends unbind soon, unless the application wants the group again by then. The caller holds c.mu.
 func (c *Client) leave(l *line, name string) {
-	l.membership.Lock()
-	defer l.membership.Unlock()
-	if c.group(name) == nil {
-		l.send(command{Type: "unbind", Group: name, KeepFollowed: true})
-	}
+	c.unheld[name] = true // the connection is a member until then, so a bind must ask for the last value
+	l.tasks.Go(func() {   // ends with the line
+		l.membership.Lock()
+		defer l.membership.Unlock()
+		c.mu.Lock()
+		wanted := c.groups[name] != nil
+		if !wanted {
+			delete(c.unheld, name)
+		}
+		c.mu.Unlock()
+		if !wanted {
+			l.send(command{Type: "unbind", Group: name, KeepFollowed: true})
+		}
+	})
 }
 
 func (c *Client) group(name string) *group {
@@ -165,7 +176,7 @@ func (c *Client) rejoin(l *line, subscribed []int) {
 	for i, g := range l.requested {
 		resumed[g] = i < len(subscribed) && subscribed[i] == 1
 		if resumed[g] && c.groups[g.name] != g {
-			l.tasks.Go(func() { c.leave(l, g.name) })
+			c.leave(l, g.name)
 		}
 	}
 	var joins []*group
@@ -228,18 +239,24 @@ func groupGap(reason string, groups ...*group) frame {
 
 // join joins a group on a line. If the line ends before the answer, the next one does it.
 func (c *Client) join(l *line, g *group) {
-	refreshes := l.refreshes.Load()
 	answer, ok := c.bind(l, g)
-	c.mu.Lock()
-	asked := !g.known || g.removed // by the application; the client never returns after a removal by itself
-	c.mu.Unlock()
-	if ok && (answer.Code == "forbidden" || answer.Reason == "removed" && asked) {
-		c.update(func() { g.missed = g.missed || g.known })
-		if c.refresh(l, refreshes) || c.hasToken(g) {
+	judged := c.options.Token == nil // no newer token of the connection can lift a refusal
+	if ok && c.mayLift(g, answer) {
+		c.mu.Lock()
+		g.missed = g.missed || g.known
+		failures := g.failures
+		c.mu.Unlock()
+		again := c.hasToken(g)
+		// No token of the connection makes up for a refused subscription token.
+		if !judged && (!again || answer.Reason == "removed") {
+			judged = c.refresh(l, failures)
+			again = again || judged
+		}
+		if again {
 			answer, ok = c.bind(l, g)
 		}
 	}
-	if ok && c.mayPass(g, answer) {
+	if ok && (c.mayPass(g, answer) || !judged && c.mayLift(g, answer)) {
 		c.postpone(l, g, answer)
 		return
 	}
@@ -263,6 +280,14 @@ func (c *Client) join(l *line, g *group) {
 	}
 }
 
+// mayLift reports whether a new token could lift a refusal. After a removal, only the application may ask for the group again.
+func (c *Client) mayLift(g *group, answer frame) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	asked := !g.known || g.removed || g.invited
+	return c.groups[g.name] == g && (answer.Code == "forbidden" || answer.Reason == "removed" && asked)
+}
+
 // mayPass reports whether the response to a bind is a refusal that is not the application's decision.
 func (c *Client) mayPass(g *group, answer frame) bool {
 	switch cmp.Or(answer.Reason, fmt.Sprint(answer.Code)) {
@@ -274,17 +299,29 @@ func (c *Client) mayPass(g *group, answer frame) bool {
 	return false
 }
 
-// postpone reports a refusal, and joins the group again after a growing delay.
+// postpone reports a refusal, and joins the group again after a growing delay. Postponed groups ask together, so that
+// they share the requests for the connection's token.
 func (c *Client) postpone(l *line, g *group, refusal frame) {
 	c.mu.Lock()
 	g.postponed = true
 	g.missed = g.missed || g.known
 	g.failures++
-	limit := retryLimit(g.failures)
+	if l.retry == nil {
+		limit := retryLimit(g.failures)
+		l.retry = make(chan struct{})
+		l.tasks.Go(func() { // ends with the line
+			l.wait(limit/2 + c.random(limit/2))
+			c.update(func() {
+				close(l.retry)
+				l.retry = nil
+			})
+		})
+	}
+	retry := l.retry
 	c.mu.Unlock()
 	c.report(fmt.Errorf("%s: %w", g.name, refusal.err()))
 	l.tasks.Go(func() { // ends with the line
-		if l.wait(limit/2 + c.random(limit/2)) {
+		if <-retry; l.ctx.Err() == nil {
 			c.join(l, g)
 			c.reportMissed(l, []*group{g})
 		}
@@ -295,7 +332,7 @@ func (c *Client) postpone(l *line, g *group, refusal frame) {
 func (c *Client) setAside(g *group) {
 	delete(c.groups, g.name)
 	c.removed[g.name] = g
-	g.removed = true
+	g.removed, g.invited = true, false
 	g.token.refuse() // an invitation comes with a new one
 	g.received = ""  // a replay from this position would include the time outside the group
 }
@@ -337,7 +374,7 @@ func (c *Client) bind(l *line, g *group) (_ frame, ok bool) {
 // confirm notes that the connection is in a group. The caller holds c.mu.
 func (c *Client) confirm(g *group) {
 	g.settle(nil)
-	g.known, g.removed = true, false
+	g.known, g.removed, g.invited = true, false, false
 	g.postponed, g.failures = false, 0
 	c.wakeBehind(g)
 }
@@ -363,7 +400,7 @@ func (c *Client) address(f *frame) bool {
 		f.to = c.sortedGroups()
 	case gap && f.Reason == "removed":
 		f.Groups = []string{f.Group}
-		if g := c.groups[f.Group]; g != nil && g.known {
+		if g := c.groups[f.Group]; g != nil && g.known && !g.invited { // else its join decides
 			f.to = []*group{g}
 			c.setAside(g)
 		}

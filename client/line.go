@@ -109,11 +109,14 @@ type line struct {
 	write sync.Mutex
 	out   io.Writer
 
-	login sync.Mutex // held while a new token is fetched and presented
-	early bool       // the last login was refused because the token is not valid yet; guarded by login
+	login chan struct{} // has an element while a new token is fetched and presented
+	token string        // the last one that the node has accepted; guarded by login
+	early bool          // the last login was refused because the token is not valid yet; guarded by login
 
-	refreshes atomic.Int64 // logins that refused groups have caused
+	refreshes atomic.Int64 // logins that refused groups have begun
 	refreshed bool         // the last of them has succeeded; guarded by login
+
+	retry chan struct{} // closed when the postponed groups ask again, all at once; guarded by Client.mu
 
 	commands chan struct{} // has an element for each paced command that the node may still count
 	reads    chan struct{} // has an element for each pending read of a history
@@ -175,7 +178,7 @@ func dialWebSocket(ctx context.Context, transport http.RoundTripper, url, token 
 		return nil, errors.New("the server did not accept the WebSocket upgrade: check that the URL ends in /connect")
 	}
 	l := &line{in: bufio.NewReader(conn), out: conn, answers: map[int]chan frame{},
-		commands: make(chan struct{}, commandsMax), reads: make(chan struct{}, readsMax)}
+		login: make(chan struct{}, 1), commands: make(chan struct{}, commandsMax), reads: make(chan struct{}, readsMax)}
 	l.ctx, l.end = context.WithCancelCause(context.WithoutCancel(ctx))
 	context.AfterFunc(l.ctx, func() { conn.Close() })
 	return l, nil
@@ -295,7 +298,7 @@ func (l *line) send(c command) {
 
 func (l *line) sendText(text []byte) { l.tell(ws.NewTextFrame(text)) }
 
-// enter waits for a place in l.commands or l.reads, and returns false if the line ends first.
+// enter waits for a place in l.login, l.commands or l.reads, and returns false if the line ends first.
 func (l *line) enter(places chan struct{}) bool {
 	select {
 	case places <- struct{}{}:

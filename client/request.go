@@ -52,7 +52,7 @@ func (c *Client) connect(ctx context.Context, u url.URL) (*line, error) {
 	if err != nil {
 		return nil, err
 	}
-	l.unacked, l.requested = unacked, requested
+	l.unacked, l.requested, l.token = unacked, requested, c.token
 	if !fits {
 		l.sendText([]byte(body))
 	}

@@ -89,9 +89,10 @@ func (s *Subscription) history(ctx context.Context, request command) (frame, err
 	return f, err
 }
 
-// wants returns what the subscriptions of a group need for a join. The caller holds Client.mu.
+// wants returns what the subscriptions of a group need for a join. The newest token function counts. The caller holds
+// Client.mu.
 func (g *group) wants() (token func(context.Context) (string, error), members bool) {
-	for _, s := range g.subscriptions {
+	for _, s := range slices.Backward(g.subscriptions) {
 		if members = members || s.options.OnMembers != nil; token == nil {
 			token = s.options.Token
 		}

@@ -2,7 +2,6 @@ package client
 
 import (
 	"context"
-	"strings"
 	"sync"
 	"time"
 
@@ -63,9 +62,17 @@ func (t *roomToken) start(life context.Context, source func(context.Context) (st
 	go func() { // ends when the application's function returns
 		defer cancel()
 		text, err := source(ctx)
-		if stop() {
-			t.finish(request, strings.TrimSpace(text), err)
+		if !stop() {
+			return
 		}
+		if err == nil && text != "" {
+			if text, err = checkToken(text); err != nil {
+				t.mu.Lock()
+				t.refused = true
+				t.mu.Unlock()
+			}
+		}
+		t.finish(request, text, err)
 	}()
 }
 

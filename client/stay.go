@@ -27,6 +27,7 @@ const (
 const (
 	closeAuth    = 4000
 	closeKicked  = 4001
+	closeRequest = 4002 // also for a token or cookie that is too large
 	closeExpired = 4201
 )
 
@@ -93,7 +94,7 @@ func (c *Client) judge(opened time.Duration, why error) (retry time.Duration, fi
 	needsToken := false
 	if e, ok := errors.AsType[*CloseError](why); ok {
 		code = e.Code
-		needsToken = code == closeExpired || code == closeAuth && !tooEarly(e.Reason)
+		needsToken = code == closeExpired || code == closeRequest || code == closeAuth && !tooEarly(e.Reason)
 	}
 	if errors.Is(why, errNoToken) || errors.Is(why, ErrUserChanged) || code == closeKicked {
 		return 0, true
@@ -101,7 +102,7 @@ func (c *Client) judge(opened time.Duration, why error) (retry time.Duration, fi
 	if needsToken && c.refuseTokens() {
 		return 0, false // with a new one
 	}
-	if code >= 4000 && code < 4100 || needsToken && opened <= steady {
+	if code >= 4000 && code < 4100 || needsToken && opened <= steady || isTokenOrProxy(why) {
 		c.report(why)
 	}
 	if d, ok := errors.AsType[deferral](why); ok {
@@ -115,6 +116,13 @@ func (c *Client) judge(opened time.Duration, why error) (retry time.Duration, fi
 		return c.advice, false
 	}
 	return c.random(retryLimit(c.tries)), false // others have lost the same node
+}
+
+// isTokenOrProxy reports whether an attempt has failed at the application's token function, or at a proxy.
+func isTokenOrProxy(err error) bool {
+	_, token := errors.AsType[tokenError](err)
+	e, _ := errors.AsType[unanswered](err)
+	return token || e.reason == "proxy"
 }
 
 // retryLimit is the longest wait after so many attempts in a row.

@@ -18,7 +18,7 @@ type SubscriptionOptions struct {
 
 	// Token gets a subscription token for the group, at the join and after each reconnect. An error is tried again
 	// later, and so is a token that the node refuses; see TokenRefused. The token must last 30 s or more. With an empty
-	// token, the connection's own token must allow the group.
+	// token, the connection's own token must allow the group. Subscriptions to one group use the newest one's function.
 	Token func(context.Context) (string, error)
 
 	// Pos is where to resume: the Pos of an earlier subscription to the same group. An open connection
@@ -61,6 +61,9 @@ func (c *Client) subscribe(name string, o SubscriptionOptions, gapFirst bool) *S
 	g := c.hold(name)
 	pos, stored, _ := strings.Cut(o.Pos, "~")
 	isLate := g.known && !g.removed && !g.postponed && pos == "" && o.OnMessage != nil
+	if text, _ := g.token.current(); o.Token != nil && text == "" {
+		g.token.expire() // another subscription's no
+	}
 	if held && l != nil && (o.Token != nil || o.OnMembers != nil || isLate && len(g.latecomers) == 0) {
 		l.tasks.Go(func() { c.bindAgain(l, g) }) // ends with the line
 	}

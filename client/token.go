@@ -9,10 +9,14 @@ import (
 	"fmt"
 	"strings"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/timing/backoff"
 )
 
 // ErrUserChanged ends Run when a token, a cookie or a message belongs to another user than the earlier ones.
 var ErrUserChanged = errors.New("the user has changed: create a new client for the new user")
+
+const tokenBytesMax = 8 << 10 // that a node reads
 
 type refusalKey struct{}
 
@@ -63,18 +67,32 @@ func (c *Client) fetchCredentials(ctx context.Context) error {
 	return nil
 }
 
+// checkToken returns the result of a token function without the white space around it, or an error if no node would read it.
+func checkToken(text string) (string, error) {
+	text = strings.TrimSpace(text)
+	switch {
+	case strings.HasPrefix(text, "<"):
+		return "", errors.New("the token function returned HTML: check the response of your token endpoint")
+	case len(text) > tokenBytesMax:
+		return "", fmt.Errorf("the token is longer than %d bytes: put fewer claims into it", tokenBytesMax)
+	case text == "" || strings.ContainsFunc(text, func(r rune) bool { return r < ' ' || r > '~' }):
+		return "", errors.New("the token function returned no token: check the response of your token endpoint")
+	}
+	return text, nil
+}
+
 // renew gets a new token.
 func (c *Client) renew(ctx context.Context) error {
 	token, err := c.options.Token(withRefusal(ctx, c.stale))
-	token = strings.TrimSpace(token) // a newline is not allowed in a header
 	if err == nil && token == "" {
 		return errNoToken
 	}
 	if err != nil {
 		return err
 	}
-	if strings.HasPrefix(token, "<") {
-		return errors.New("the token function returned HTML: check the response of your token endpoint")
+	if token, err = checkToken(token); err != nil {
+		c.stale = true
+		return err
 	}
 	subject := subjectOf(token)
 	c.subject = cmp.Or(c.subject, subject)
@@ -89,9 +107,12 @@ func (c *Client) renew(ctx context.Context) error {
 // keepToken logs in with a new token before the present one expires.
 func (c *Client) keepToken(l *line, ttl time.Duration) {
 	login := func() time.Duration {
-		l.login.Lock()
-		defer l.login.Unlock()
-		return c.login(l)
+		if !l.enter(l.login) {
+			return 0
+		}
+		defer func() { <-l.login }()
+		ttl, _ := c.login(l, helloWait)
+		return ttl
 	}
 	for l.wait(ttl - min(ttl/2, 30*time.Second+c.random(30*time.Second))) {
 		for ttl = login(); ttl == 0; ttl = login() {
@@ -102,46 +123,52 @@ func (c *Client) keepToken(l *line, ttl time.Duration) {
 	}
 }
 
-// refresh logs in with a new token, which may have more rights, unless the connection has tried more than so many
-// refreshes already. It reports whether the connection has a newer token than at that time.
-func (c *Client) refresh(l *line, refreshes int64) bool {
-	l.login.Lock()
-	defer l.login.Unlock()
-	if c.options.Token != nil && l.refreshes.Load() == refreshes {
+// refresh logs in with a new token, which may have more rights. It reports whether the node has accepted a token that
+// was requested after this call began. Callers that wait together share a request, which gets more time after failures.
+func (c *Client) refresh(l *line, failures int) bool {
+	begun := l.refreshes.Load()
+	if !l.enter(l.login) {
+		return false
+	}
+	defer func() { <-l.login }()
+	if l.refreshes.CompareAndSwap(begun, begun+1) && l.ctx.Err() == nil {
 		c.stale = true
-		l.refreshed = c.login(l) > 0
-		l.refreshes.Add(1)
+		_, l.refreshed = c.login(l, backoff.Delay(failures, tokenTimeout, tokenTimeoutMax))
 	}
 	return l.refreshed
 }
 
-// login returns how long a new token is valid, or 0 if there is none for now. The caller holds l.login.
-func (c *Client) login(l *line) time.Duration {
-	ctx, cancel := context.WithTimeout(l.ctx, helloWait)
+// login returns how long a new token is valid, or 0 if there is none for now. current reports whether the connection
+// has the token that the application has just given. The caller holds l.login.
+func (c *Client) login(l *line, timeout time.Duration) (ttl time.Duration, current bool) {
+	ctx, cancel := context.WithTimeout(l.ctx, timeout)
 	defer cancel()
-	if !l.early {
+	renews := !l.early
+	if renews {
 		switch err := c.renew(ctx); {
 		case errors.Is(err, errNoToken), errors.Is(err, ErrUserChanged):
 			l.end(err)
-			return 0
+			return 0, false
 		case err != nil:
 			if l.ctx.Err() == nil {
 				c.report(fmt.Errorf("renew the token: %w", err))
 			}
-			return 0
-		case c.stale:
-			return 0
+			return 0, false
+		case c.token == l.token:
+			c.stale = true
+			return 0, true
 		}
 	}
 	answer, err := c.ask(l, command{Type: "login", Token: c.token})
 	if err != nil {
-		return 0
+		return 0, false
 	}
 	if l.early = tooEarly(answer.Text); answer.Type != "ok" {
 		c.stale = true
 		c.report(answer.err())
-		return 0
+		return 0, false
 	}
+	l.token = c.token
 	c.recheck(l, answer)
-	return time.Duration(answer.TTLMS) * time.Millisecond
+	return time.Duration(answer.TTLMS) * time.Millisecond, renews
 }

@@ -158,7 +158,9 @@ func TestCacheLearnsOfARefusedToken(t *testing.T) {
 		l := w.line()
 		l.hello("")
 		w.Subscribe("staff", SubscriptionOptions{Token: cache("s")})
-		same(t, slices.Concat([]string{l.token}, l.answer("staffs1"), l.answer(), l.answer()), "t2", "bind staffs1", "login t3", "bind staffs2")
+		same(t, slices.Concat([]string{l.token}, l.answer("staffs1"), l.answer()), "t2", "bind staffs1", "bind staffs2")
+		w.Subscribe("news", SubscriptionOptions{})
+		same(t, slices.Concat(l.answer("news"), l.answer(), l.answer()), "bind news", "login t3", "bind news")
 	})
 }
 
