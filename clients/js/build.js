@@ -14,7 +14,7 @@ for (const name of [...names, "api", "views"]) writeFileSync(`dist/${name}.d.cts
 // Fields that only the client's own classes use. No frame or option may have one of these names.
 const internal = [
   "name", "holders", "waiting", "received", "handed", "joined", "owesGap", "offered", "deferred", "removed", "parameters", "connected", "receive", "recheck",
-  "latecomers", "postponed", "ask", "refresh", "reconnect", "report",
+  "latecomers", "postponed", "judged", "isOpen", "ask", "refresh", "reconnect", "report",
   "handlers", "behind", "stored", "gap", "hasMissed", "jobs", "retries", "frame", "end", "turn", "failures",
   "before", "pending", "hasPos", "seen", "failed", "urgent", "newest", "passed", "hold",
 ];

@@ -77,7 +77,7 @@ export interface PushError extends Error {
 export interface Options {
   /**
    * Gets a token, for the first connection and whenever the last one has ended or is about to.
-   * What it throws is tried again later; `null` means that there will be none: the user has left.
+   * What it throws is tried again later, and so is an empty result; only `null` means that the user has left.
    * If `refused` is true, the last token will not do, so bypass any cache.
    */
   token?(signal: AbortSignal, refused?: boolean): string | null | Promise<string | null>;

@@ -9,7 +9,7 @@ import { coversStore } from "./position.js";
 
 const steadyMs = 5000; // open for so long, a connection counts as good
 const answerMs = 5000; // for a line to show that it is alive
-const refreshMs = 10_000; // for a new token that a refused bind waits for
+const refreshMs = 10_000; // for a new token that a refused bind waits for, and up to four times that after failures
 const requestMs = 10_000; // for a request in place of a command
 const offlineMs = 60_000; // between attempts of a machine that says it is offline: it errs
 const drainMs = 900_000; // for which the addresses of a drain are good
@@ -22,8 +22,14 @@ const foreverMs = 2e9; // nearly the longest timer
 /** A token whose `nbf` is still ahead will work later, while a new token would be just as early. */
 const early = (reason = ""): boolean => /\bnbf\b/.test(reason);
 
+/** One line of at most 8 KiB that is no HTML. A proxy would refuse a longer token before the node can name the cause. */
+const plausible = /^[^<].{0,8191}$/;
+
 /** The answer to a command that could not be sent, or whose connection ended first. */
 const unsent = (code: string): Frame => ({ code, message: code.replace("_", " ") });
+
+/** The reasons for a response that no node has written. */
+const byProxy = /from a (proxy|node)$/;
 
 /** What wakes a page, or tells of its network. */
 const signs = ["online", "offline", "visibilitychange", "pageshow", "pagehide"];
@@ -61,20 +67,20 @@ export function newClient(url: string, options: Partial<Options> & Extension): C
   let said = ""; // by the node, of why it will close
 
   let detours: string[] = []; // to try before its own address, the present one first
-  let at = ""; // where the present attempt goes
   let until = 0; // when they are too old
+  let at = ""; // where the present attempt goes
   let advice: number | undefined; // how long to wait if this line breaks, or the node refuses it
 
   let newest = options.pos ?? ""; // of the newest frame
   let acked = newest; // position up to which the node knows that messages were handled
   let token: string | undefined; // empty if it is in a cookie that refreshCookie has set
-  let lastToken: string | undefined; // the newest token, even after its refusal
+  let lastToken: string | undefined; // the newest token, even after the refusal of a request
   let stale = false; // the next call of token() must not return it again
   let subject: unknown; // of the first token
   let recipient: string | undefined; // the user of the messages so far
   let fresh = false; // the token has not served yet
   let tooEarly = false; // a login with the token was refused as too early
-  let refreshing: Promise<unknown> | undefined;
+  let refreshing: Promise<boolean> | undefined;
   let tries = 0; // since a connection was good
 
   const id = String(Math.random()); // tells clients apart in reports without a user
@@ -94,6 +100,7 @@ export function newClient(url: string, options: Partial<Options> & Extension): C
   const inbox = newInbox(newest, options.concurrent, ackSoon, tell);
   const groups = new Groups(inbox, options, {
     ask: options.extend?.(ask, reconnect, tell) ?? ask,
+    isOpen: () => !!opened,
     refresh,
     reconnect,
     hasMissed,
@@ -253,14 +260,18 @@ export function newClient(url: string, options: Partial<Options> & Extension): C
 
   /** Gets a new token or cookie; false if there is none or it comes too late. */
   async function renew(signal: AbortSignal): Promise<boolean> {
-    const text = (await options.token?.(signal, stale))?.trim() ?? ""; // a newline is not allowed in a WebSocket's subprotocol
-    const loggedIn = options.token ? text : await options.refreshCookie?.(signal) !== false;
+    const given = await options.token?.(signal, stale);
+    const text = given?.trim() ?? ""; // a newline is not allowed in a WebSocket's subprotocol
+    const loggedIn = options.token ? given !== null : await options.refreshCookie?.(signal) !== false;
     if (signal.aborted) return false;
     if (!loggedIn) {
       end({ reason: options.token ? "no token" : "no cookie" });
       return false;
     }
-    if (text.startsWith("<")) throw new Error("the token function returned HTML");
+    if (options.token && !plausible.test(text)) {
+      stale = true;
+      throw new Error("the token function returned HTML, nothing or too much");
+    }
     const { sub } = claimsOf(text);
     subject ??= sub;
     if (sub && sub !== subject) {
@@ -470,39 +481,45 @@ export function newClient(url: string, options: Partial<Options> & Extension): C
   }
 
   /** Logs in with a new token, which may have more rights. Callers at the same time share one request for it. */
-  async function refresh(refused: boolean): Promise<boolean> {
-    if (!options.token) return false;
-    await (refreshing ??= new Promise<void>(resolve => {
+  async function refresh(refused: boolean, failures = 0): Promise<boolean> {
+    if (!options.token) return true;
+    if (refused) await refreshing; // a request from before the refusal may lack the right
+    if (!opened) return false;
+    return refreshing ??= new Promise<boolean>(resolve => {
       const request = new AbortController();
       const done = awaitAnswer(++commands, () => {
         request.abort();
-        resolve();
+        resolve(false);
       });
       stale ||= refused;
-      schedule(Timer.refresh, refreshMs, done);
-      void login(request.signal).then(done);
-    }).then(() => { refreshing = undefined; }));
-    return true;
+      schedule(Timer.refresh, refreshMs * Math.min(4, 1 + failures), done);
+      void login(request.signal).then(resolve).then(done);
+    }).finally(() => { refreshing = undefined; });
   }
 
-  async function login(signal: AbortSignal): Promise<void> {
+  /** Resolves with whether the connection has the token that the application has just given. */
+  async function login(signal: AbortSignal): Promise<boolean> {
+    const renews = !tooEarly;
     let answer: Frame;
     try {
-      if (!tooEarly && (!await renew(signal) || stale)) return;
+      if (renews && !await renew(signal)) return false;
+      if (renews && stale) return true; // unchanged
       answer = await ask({ type: "login", token });
+      if (answer.code) lastToken = undefined; // the connection does not have it, even if it comes again
     } catch (error) {
       answer = { code: "token", message: `no new token: ${error}` };
     }
-    if (signal.aborted) return;
+    if (signal.aborted) return false;
     tooEarly = early(answer.message);
     if (answer.code) {
       stale = true;
       reportError(answer);
-      return;
+      return false;
     }
     stop(Timer.token);
     renewIn(answer.ttl_ms);
     groups.recheck(answer);
+    return renews;
   }
 
   /** Sends a command. Always resolves: with the node's answer, or with an error of the client. */
@@ -550,7 +567,7 @@ export function newClient(url: string, options: Partial<Options> & Extension): C
       if (!options.onState) reportError({ code: "closed", message: reason });
       return;
     }
-    const needsToken = code === 4201 || code === 4000 && !early(reason);
+    const needsToken = code === 4201 || code === 4002 || code === 4000 && !early(reason); // 4002: it may be too large
     if (needsToken) options.onRefused?.();
     if (needsToken && token !== undefined) {
       token = undefined;
@@ -564,14 +581,15 @@ export function newClient(url: string, options: Partial<Options> & Extension): C
     const offline = page.navigator?.onLine === false && offlineMs;
     const retryMs = Math.round(pause ?? (offline || Math.random() * backoffMs(++tries)));
     schedule(Timer.attempt, retryMs, attempt);
-    if (code >= 4000 && code < 4100 || needsToken && !good) reportError({ code: "refused", message: reason });
+    if (reached === "token" && code === 1006) reportError({ code: "token", message: reason });
+    else if (code >= 4000 && code < 4100 || needsToken && !good || byProxy.test(reason)) reportError({ code: "refused", message: reason });
     if (state !== "closed") setState("waiting", { code, reason, retryMs }); // onError may have closed it
   }
 
   /** Reports an attempt that has failed, unless a node has refused it and so knows of it. */
   function failed(code: number, reason: string): void {
     if (code === 1001 || page.navigator?.onLine === false) down = 0; // the page is hidden, or the device is offline
-    const waited = Date.now() - down, proxy = /from a (proxy|node)$/.test(reason);
+    const waited = Date.now() - down, proxy = byProxy.test(reason);
     if (!down || waited < outageMs || !proxy && (code !== 1006 || /^[a-z_]+: /.test(reason))) return;
     const connects = reached === "connect";
     tell(reached, connects && forbidden ? "csp" : reason === "timed out" ? "timeout" : proxy ? "proxy" : connects ? "network" : "error", waited);

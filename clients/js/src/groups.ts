@@ -37,6 +37,8 @@ interface Group {
   postponed?: boolean;
   /** Such refusals in a row. */
   failures: number;
+  /** The connection's token was requested after the last refusal, so the next refusal is the application's decision. */
+  judged?: boolean;
   /** A back end has removed the connection, and the node has not confirmed the group since. */
   removed?: boolean;
 }
@@ -44,8 +46,9 @@ interface Group {
 /** What the groups need from the connection. */
 interface Link {
   ask: Ask;
-  /** Tries to give the connection a new token, and resolves with whether to ask again. */
-  refresh(refused: boolean): Promise<boolean>;
+  isOpen(): boolean;
+  /** Resolves with true if the node has accepted a token that was requested after this call, or there is no token function. */
+  refresh(refused: boolean, failures: number): Promise<boolean>;
   /** Replaces the connection's request. */
   reconnect(newToken?: boolean, refused?: boolean): void;
   /** Passes an error to the application. */
@@ -184,7 +187,7 @@ export class Groups {
     else if (frame.gpos !== undefined || frame.reason === "removed") this.#positions.delete(name);
     if (frame.type === "gap" && name) {
       if (frame.reason === "removed") {
-        if (group?.joined) this.#settle(group, { ...frame, code: "removed" });
+        if (group?.joined && !group.waiting.length) this.#settle(group, { ...frame, code: "removed" }); // else its join decides
         else this.#addTo([], { ...frame, groups: [name] });
         return;
       }
@@ -230,7 +233,8 @@ export class Groups {
 
   #hold(group: Group, holder: Listener): Promise<void> {
     group.holders.add(holder);
-    if (group.joined && !group.removed && !this.#closed) return Promise.resolve();
+    // Without a connection, the user may have been removed meanwhile, and invited again.
+    if (group.joined && !group.removed && this.#link.isOpen()) return Promise.resolve();
     this.#removed.delete(group.name); // the new holder replaces the subscriptions that the removal has ended
     this.#refused.delete(group.name);
     this.#groups.set(group.name, group);
@@ -265,18 +269,26 @@ export class Groups {
     const last = this.#unheld.delete(group.name) || !!group.latecomers.length; // the node sends a member the last value only on request
     const bind = (): Promise<Frame> => this.#link.ask({ type: "bind", group: group.name, resume: true, ...last && { last } });
     let answer = await bind();
-    // After a removal, only the application may ask for the group again.
-    if (this.#wanted(group) && (answer.code === "forbidden" || group.waiting.length && answer.reason === "removed")) {
+    if (this.#wanted(group) && this.#mayLift(group, answer)) {
       group.owesGap ||= !!group.joined;
-      if (await this.#link.refresh(true) && this.#wanted(group)) answer = await bind();
+      // No token of the connection makes up for a refused subscription token.
+      const hasToken = !answer.reason && this.#rooms.onForbidden?.(group.name);
+      group.judged = !hasToken && await this.#link.refresh(true, group.failures);
+      if ((group.judged || hasToken) && this.#wanted(group)) answer = await bind();
     }
     if (answer.code === "no_connection" || !this.#wanted(group)) return answer.code;
     if (answer.code === "no_websocket" && !group.offered) {
-      this.#link.reconnect(true, !!group.failures); // a request cannot ask twice, so it takes a new token at once
+      this.#link.reconnect(true, group.judged = !!group.failures); // a request cannot ask twice, so it takes a new token at once
       return "no_connection";
     }
     this.#settle(group, answer);
     return answer.code;
+  }
+
+  /** Reports whether a new token could lift a refusal. After a removal, only the application may ask for the group again. */
+  #mayLift(group: Group, { code, reason }: Frame): boolean {
+    if (reason === "removed" && group.waiting.length) return !!(this.#rooms.token ?? this.#rooms.needsToken?.(group.name));
+    return (code === "forbidden" || reason === "forbidden") && !!this.#rooms.token;
   }
 
   /** Joins a group again. Without a WebSocket, that takes a new request. */
@@ -298,7 +310,10 @@ export class Groups {
 
   #settle(group: Group, { code, reason, message }: Frame): void {
     const refusal = { code, reason: reason ?? String(code), message: `${group.name}: ${message}` };
-    if (code && mayPass(group, refusal.reason, this.#rooms)) {
+    const { judged } = group;
+    group.judged = false;
+    const hasToken = /forbidden|removed/.test(refusal.reason) && this.#rooms.onForbidden?.(group.name);
+    if (passing.test(refusal.reason) || hasToken && reason !== "removed" || !judged && this.#mayLift(group, refusal)) {
       this.#postpone(group, refusal);
       return;
     }
@@ -308,6 +323,7 @@ export class Groups {
       group.removed = false;
     } else if (code !== "no_websocket") { // without a WebSocket, a later connection may still join it
       this.#groups.delete(group.name);
+      this.#rooms.onEnded?.(group.name);
       if (group.joined && reason === "removed") {
         group.removed = true;
         group.received = ""; // a replay from this position would include the time outside the group
@@ -353,12 +369,6 @@ export class Groups {
   }
 
   readonly #everybody: Audience = () => this.#listeners([...this.#groups.values()]);
-}
-
-/** Reports whether a refusal is not the application's decision. A request has not had a second try with a new token yet. */
-function mayPass(group: Group, cause: string, options: Partial<Options> & Extension): boolean {
-  if (cause !== "forbidden") return passing.test(cause);
-  return !!(options.onForbidden?.(group.name) || group.offered && !group.failures && options.token); // eslint-disable-line @typescript-eslint/prefer-nullish-coalescing -- these are conditions
 }
 
 /** Reports whether a group does not rely on the connection's position: it is new, or each holder has a gap of its own. */

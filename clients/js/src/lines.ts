@@ -65,8 +65,10 @@ export interface Extension {
   prepare?(byRequest: boolean, pollSeconds: number): Promise<void>;
   /** Returns the further parameters of a group, each after "&", or false if the request must leave the group out. */
   additions?(group: string): string | false;
-  /** The node has refused a group as `forbidden`. Reports whether the application had given a token for it. */
+  /** The node has refused a group as `forbidden` or `removed`. Reports whether the application had given a token for it. */
   onForbidden?(group: string): boolean;
+  /** A refusal or a removal has ended the subscriptions to a group. */
+  onEnded?(group: string): void;
   /** Reports whether a join of a group waits for a subscription token. */
   needsToken?(group: string): boolean;
 }
@@ -109,7 +111,7 @@ export function openSocket(Socket: SocketClass, [url, body]: Target, token: stri
       on.end(1006, String(error));
     }
   };
-  socket.onclose = (event: { code: number; reason: string }) => { on.end(event.code, event.reason); };
+  socket.onclose = (event: { code: number; reason: string }) => { on.end(event.code, event.reason || "the connection is closed"); };
   socket.onerror = () => undefined; // its end follows
   signal.addEventListener("abort", () => { socket.close(); });
   return command => { socket.send(JSON.stringify(command)); };

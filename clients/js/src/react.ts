@@ -21,7 +21,9 @@ interface Login { sub?: unknown; sid?: unknown }
 async function loginOf(options: Partial<Options>, signal: AbortSignal): Promise<Login | undefined> {
   if (!options.token) return options.refreshCookie && await options.refreshCookie(signal) !== false ? {} : undefined;
   const token = await options.token(signal, false);
-  return token ? claimsOf(token) : undefined;
+  if (token === null) return undefined;
+  if (!token.trim()) throw new Error("the token function returned nothing");
+  return claimsOf(token);
 }
 
 /** The user of each connection, as an object that stays the same until another user may have logged in. */
@@ -75,7 +77,7 @@ export function useConnection(url: string | null, options: Partial<Options> = {}
       ...{ view } satisfies Continuing,
       pos: previous.current?.pos ?? latest.current.pos,
       token: latest.current.token && (async (signal, refused) => {
-        const token = await latest.current.token?.(signal, refused) ?? null;
+        const token = latest.current.token ? await latest.current.token(signal, refused) : null;
         if (token) shown.current = claimsOf(token);
         user.current.sub ??= shown.current?.sub;
         return token;
@@ -139,7 +141,7 @@ export function useSubscription(connection: RoomConnection | undefined, group: s
         }
         return latest.current.onGap?.(gap);
       },
-      token: latest.current.token && ((signal, refused) => latest.current.token?.(signal, refused) ?? null),
+      token: latest.current.token && ((signal, refused) => latest.current.token ? latest.current.token(signal, refused) : null),
       onMembers: latest.current.onMembers && ((members, crowded) => latest.current.onMembers?.(members, crowded)),
       get onPresence() { return latest.current.onPresence; }, // its absence spares the subscription some gaps
     });

@@ -3,6 +3,9 @@ const validMs = 28_000; // a token lasts 30 s or more
 const timeoutMs = 10_000; // of a request; doubles while requests time out
 const timeoutMaxMs = 40_000;
 
+/** What a node reads as a token. It would refuse the whole command for anything else. */
+const wellFormed = /^[ -~]{1,8192}$/;
+
 /** The application's function for a subscription token. */
 export type GetToken = (signal: AbortSignal, refused: boolean) => string | null | undefined | Promise<string | null | undefined>;
 
@@ -57,7 +60,12 @@ export class RoomToken {
       request.abort();
     }, limit);
     try {
-      const text = (await Promise.race([source(request.signal, this.#refused), aborted]))?.trim() ?? null;
+      const given = await Promise.race([source(request.signal, this.#refused), aborted]);
+      const text = given === null ? null : given?.trim() ?? "";
+      if (text !== null && !wellFormed.test(text)) {
+        this.#refused = true;
+        throw new Error("the token function returned no token: expected null, or one line of at most 8 KiB");
+      }
       this.#refused &&= text === this.text;
       this.#at = Date.now();
       return this.text = text;

@@ -79,6 +79,8 @@ interface Group {
   crowded?: boolean;
   /** Requests without WebSocket leave the group out until its token is available. */
   deferred?: boolean;
+  /** A refusal or a removal has ended these subscriptions. */
+  ended?: boolean;
 }
 
 const wantsList = (group: Group): boolean => [...group.subscribers].some(({ options }) => !!options.onMembers);
@@ -98,9 +100,9 @@ function tell(group: Group, subscribers = [...group.subscribers]): void {
   }
 }
 
-/** Returns the token function of the first subscriber that has one. */
+/** Returns the token function of the newest subscriber that has one. */
 function sourceOf(group?: Group): GetToken | undefined {
-  const options = [...group?.subscribers ?? []].find(subscriber => !!subscriber.options.token)?.options;
+  const options = [...group?.subscribers ?? []].reverse().find(subscriber => !!subscriber.options.token)?.options;
   return options && ((signal, refused) => options.token?.(signal, refused));
 }
 
@@ -160,6 +162,14 @@ class Rooms {
     group?.token.refuse();
     return !!group?.token.text && !!sourceOf(group);
   };
+
+  /** Forgets the ended subscriptions to a group, so that their tokens do not decide on a new one. */
+  dropEnded(name: string): void {
+    const group = this.groups.get(name);
+    if (!group?.ended) return;
+    this.groups.delete(name);
+    group.token.close();
+  }
 
   /** Waits for the token of a group that requests leave out, and then reconnects. */
   async #defer(name: string, group: Group): Promise<void> {
@@ -256,6 +266,7 @@ class Rooms {
 
   readonly frame = (frame: Frame): void => {
     const { type, user = "", info } = frame, group = this.groups.get(frame.group ?? "");
+    if (group && !type) group.ended = false; // a back end has added the user again
     if (type === "hello") {
       this.ids.unshift(`${frame.epoch}/${frame.conn}`);
       this.ids.splice(idsMax);
@@ -315,6 +326,10 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
     },
     onFrame: rooms.frame,
     onForbidden: rooms.refuse,
+    onEnded(name) {
+      const group = rooms.groups.get(name);
+      if (group) group.ended = true;
+    },
     prepare: rooms.prepare,
     additions: rooms.additions,
     needsToken: name => !!sourceOf(rooms.groups.get(name)),
@@ -357,19 +372,21 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
   }
 
   function join(name: string, handlers: RoomOptions & Filling): Room {
+    rooms.dropEnded(name);
     const group = rooms.groups.get(name) ?? { subscribers: new Set(), token: new RoomToken() }, subscriber = { options: handlers };
     rooms.groups.set(name, group);
     group.subscribers.add(subscriber);
+    if (handlers.token && group.token.text === null) group.token.expire(); // another subscriber's no
     const binds = rooms.binds(name), subscription = core.subscribe(name, handlers);
     if (handlers.onMembers && group.complete) queueMicrotask(() => { tell(group, [subscriber]); });
     // The connection may be in the group already, without this subscription's token or list.
-    const lacks = handlers.token && group.token.text === undefined || handlers.onMembers && !group.members; // eslint-disable-line @typescript-eslint/prefer-nullish-coalescing -- these are conditions
+    const lacks = handlers.token && !group.token.text || handlers.onMembers && !group.members; // eslint-disable-line @typescript-eslint/prefer-nullish-coalescing -- these are conditions
     if (lacks && rooms.socket && rooms.binds(name) === binds) void rooms.membership({ type: "bind", group: name }).then(({ code, message }) => {
       if (code && code !== "no_connection") rooms.report(failure(String(code), `${name}: ${message}`));
     });
     const close = (): void => {
       if (group.subscribers.delete(subscriber) && !group.subscribers.size) {
-        rooms.groups.delete(name);
+        if (rooms.groups.get(name) === group) rooms.groups.delete(name);
         group.token.close();
       }
       subscription.close();
@@ -390,7 +407,11 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
   }
 
   return {
-    bind: core.bind, unbind: core.unbind, up: core.up, check: core.check, subscribe,
+    unbind: core.unbind, up: core.up, check: core.check, subscribe,
+    bind(name) {
+      rooms.dropEnded(name);
+      return core.bind(name);
+    },
     get state() { return core.state; },
     get pos() { return core.pos; },
     get id() { return rooms.ids[0] === inheritedId ? undefined : rooms.ids[0]; },

@@ -147,9 +147,9 @@ test("a refused bind is repeated once with a new token", inWorld(async w => {
   assert.deepEqual(w.socket.sent.map(command => command["group"] ?? command["token"]), ["new", "t2", "new", "secret", "t3", "secret"]);
   const bound = codeOf(w.push.bind("slow")); // the function for tokens hangs now
   await answer(w, forbidden);
-  await w.clock.pass(10_000);
-  await answer(w, forbidden);
-  assert.equal(await bound, "forbidden");
+  await w.clock.pass(11_000);
+  await answer(w, { type: "ok" });
+  assert.deepEqual([await bound, w.errors], ["resolved", ["forbidden"]]);
 }));
 
 test("a group that a renewed token takes away is reported as a gap", inWorld(async w => {

@@ -184,14 +184,14 @@ test("a resume after a steady connection resets the backoff", inWorld(async w =>
 }));
 
 test("refused by a status", async t => {
-  const f = (status: number, body: string, state: string, code: number): Promise<void> => t.test(body, byRequest(async (w, _, next) => {
+  const f = (status: number, body: string, state: string, code?: number): Promise<void> => t.test(body, byRequest(async (w, _, next) => {
     (await next()).answer(new Response(body, { status }));
     await settle();
     assert.deepEqual([w.push.state, w.why?.code], [state, code]);
   }));
   const said = (code: string): string => JSON.stringify({ code, error: "no" });
   await f(403, said("barred"), "closed", 4001);
-  await f(400, said("bad_request"), "waiting", 4002);
+  await f(400, said("bad_request"), "connecting"); // with a new token, in case the old one is too large
   await f(503, said("shadow"), "waiting", 4004);
   await f(503, said("max_conns"), "waiting", 1006);
   await f(502, "<html>Bad Gateway", "waiting", 1006);

@@ -216,3 +216,9 @@ test("HTML in place of a token is named, and retried", inWorld(async w => {
   await w.next();
   assert.equal(w.socket.token, "t2");
 }));
+
+test("a WebSocket that breaks has a reason", inWorld(async w => {
+  await w.connect().clock.pass(0);
+  w.socket.end();
+  assert.deepEqual([w.why?.reason, w.errors], ["the connection is closed", []]);
+}));
