@@ -272,6 +272,8 @@ func (v *JWT) validate(c *claims) time.Time {
 		c.err = refuse(CodeExpired, "the token has expired (exp): connect with a new token")
 	case now.Before(begins.Add(-v.Leeway)):
 		c.refuse("nbf", "is in the future: wait, or check the clocks")
+	case (&claims{all: m}).time("iat").After(now.Add(v.Leeway)): // the token would count as later than revocations
+		c.refuse("iat", "is in the future: give it in seconds since 1970 in UTC, and check the clocks")
 	case len(v.audiences) > 0 && !slices.ContainsFunc(v.audiences, func(name string) bool { return slices.Contains(audience, any(name)) }):
 		c.refuse("aud", "does not match this server's audience (auth.jwt.audience)")
 	case len(v.audiences) == 0 && (v.KeySet || v.urlReplaced.Load()) && m["aud"] != nil: // RFC 7519 section 4.1.3

@@ -23,12 +23,15 @@ func TestIssuedAndLifetime(t *testing.T) {
 		}
 	}
 	f(1_799_999_999.5, day, 1_799_999_999_500_000, day, "")
-	f(1_800_000_009, day, now.UnixMicro(), day, "")
+	f(1_800_000_009, day, 0, 0, CodeClaims)
 	f(nil, day, 0, day, "")
 	f("yesterday", day, 0, day, "")
 	f(nil, 31*day, 0, 0, CodeClaims)
 	f(now.Add(-29*day).Unix(), 365*day, now.Add(-29*day).UnixMicro(), day, "")
 	f(now.Add(-31*day).Unix(), 365*day, 0, 0, CodeExpired)
+	v.Leeway = 10 * time.Second
+	f(1_800_000_009, day, now.UnixMicro(), day+v.Leeway, "")
+	f(1_800_000_011, day, 0, 0, CodeClaims)
 }
 
 func TestRemovedKeysAreReported(t *testing.T) {
