@@ -162,10 +162,15 @@ func (a *API) Delete(ctx context.Context, d Deletion) (Coverage, error) {
 	return call[Coverage](ctx, a, request{method: http.MethodPost, path: []string{"delete"}, body: d, names: []string{d.User, d.Group, d.Prefix, d.ID}})
 }
 
-// Erase makes all data of up to 1,000 users unreadable, including the group messages whose From is one of them, and
+// Erase makes all data of up to 1,000 users unreadable, including the messages whose From is one of them, and
 // refuses their earlier tokens.
 func (a *API) Erase(ctx context.Context, users ...string) (Erased, error) {
 	return call[Erased](ctx, a, request{method: http.MethodPost, path: []string{"erase"}, body: map[string]any{"users": users}, names: users})
+}
+
+// ErasePrefix is Erase for all users whose names begin with a prefix, such as "acme:". It does not count their messages.
+func (a *API) ErasePrefix(ctx context.Context, prefix string) (Erased, error) {
+	return call[Erased](ctx, a, request{method: http.MethodPost, path: []string{"erase"}, body: map[string]any{"prefix": prefix, "all": true}, names: []string{prefix}})
 }
 
 // Wiped reports how far deleted data is gone from the disks.

@@ -17,17 +17,20 @@ import (
 // Erase removes users from the fleet.
 func Erase(e *app.Env) *cli.Command {
 	return &cli.Command{
-		Name: "erase", Category: "change", Usage: "erase the data of users from all nodes", UsageText: "pushctl erase USER...\npushctl erase --users-file FILE [--column NAME]",
-		Description: `This command closes the connections of the users, and refuses their earlier tokens. It deletes their messages, the group messages whose "from" is one of them, their acknowledgements and their follows. It also removes them from jobs, replay buffers and the message history. The data is unreadable when the command succeeds, and "pushctl wipe" shows when its bytes are gone from the disks. This cannot be undone. Existing backups and recordings are not changed. The exit code is 3 if a node has not confirmed the erasure. It is safe to run the command again.
+		Name: "erase", Category: "change", Usage: "erase the data of users from all nodes", UsageText: "pushctl erase USER...\npushctl erase --users-file FILE [--column NAME]\npushctl erase --prefix PREFIX --all",
+		Description: `This command closes the connections of the users, and refuses their earlier tokens. It deletes the messages to them, the messages whose "from" is one of them, their acknowledgements and their follows. It also removes them from jobs, replay buffers and the message history. The data is unreadable when the command succeeds, and "pushctl wipe" shows when its bytes are gone from the disks. This cannot be undone. Existing backups and recordings are not changed. The exit code is 3 if a node has not confirmed the erasure. It is safe to run the command again.
 
 ` + app.NamesHelp + `
 
   pushctl erase u-88121 u-90210
   pushctl erase --users-file leavers.csv --column user_id
+  pushctl erase --prefix acme: --all
   pushctl wipe --now`,
-		Flags: app.NameFlags("users"),
+		Flags: append(app.NameFlags("users"),
+			&cli.StringFlag{Name: "prefix", Usage: "erase the users whose names begin with `PREFIX`"},
+			&cli.BoolFlag{Name: "all", Usage: "confirm that all users with the prefix are meant"}),
 		Action: e.On(0, -1, func(o *app.Options, c *cli.Context) error {
-			users, err := o.Names(c, "users", c.Args().Slice())
+			erase, err := erasureOf(o, c)
 			if err != nil {
 				return err
 			}
@@ -36,16 +39,29 @@ func Erase(e *app.Env) *cli.Command {
 				return err
 			}
 			var r pushdapi.Erased
-			showWaiting(o, "waiting for the nodes", func() { r, err = eraseUsers(c.Context, node, users) })
+			showWaiting(o, "waiting for the nodes", func() { r, err = erase(node) })
 			if err != nil {
 				return err
 			}
-			if err := o.Print(app.One(r, func() []string { return erasedLines(&r) })); err != nil || r.Complete {
+			if err := o.Print(app.One(r, func() []string { return erasedLines(&r, c.String("prefix")) })); err != nil || r.Complete {
 				return err
 			}
 			return app.Partial(errors.New("the data has not been erased on all nodes yet"))
 		}),
 	}
+}
+
+// erasureOf returns the call that the arguments ask for.
+func erasureOf(o *app.Options, c *cli.Context) (func(*pushdapi.Client) (pushdapi.Erased, error), error) {
+	if !c.IsSet("prefix") && !c.Bool("all") {
+		users, err := o.Names(c, "users", c.Args().Slice())
+		return func(node *pushdapi.Client) (pushdapi.Erased, error) { return eraseUsers(c.Context, node, users) }, err
+	}
+	prefix := c.String("prefix")
+	if prefix == "" || !c.Bool("all") || c.NArg() > 0 || c.IsSet("users-file") {
+		return nil, app.Usagef("erase: give either users, or --prefix PREFIX with --all")
+	}
+	return func(node *pushdapi.Client) (pushdapi.Erased, error) { return node.ErasePrefix(c.Context, prefix) }, app.CheckNames(c, "prefix")
 }
 
 // eraseUsers erases any number of users. The result has the nodes of the first incomplete call, or else of the last call.
@@ -80,9 +96,13 @@ func showWaiting(o *app.Options, doing string, work func()) {
 	}
 }
 
-func erasedLines(r *pushdapi.Erased) []string {
+func erasedLines(r *pushdapi.Erased, prefix string) []string {
+	messages := units.Plural(r.Messages, "stored message")
+	if prefix != "" {
+		messages = "the messages of " + table.Safe(prefix) + "*"
+	}
 	others := unfinishedLines(r.Nodes)
-	return append([]string{fmt.Sprintf("deleted %s and %s; erased on %d of %s", units.Plural(r.Messages, "stored message"),
+	return append([]string{fmt.Sprintf("deleted %s and %s; erased on %d of %s", messages,
 		units.Plural(r.Follows, "follow"), len(r.Nodes)-len(others), units.Plural(len(r.Nodes), "node"))}, others...)
 }
 

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,12 +13,13 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 )
 
 // Eraser deletes messages and users in the whole fleet. An error is revocation.ErrFull, revocation.ErrDisk or the store's.
 type Eraser interface {
 	Delete(context.Context, revocation.Entry) (unanswered []string, err error)
-	Erase(ctx context.Context, users []string) (pushdapi.Erased, error)
+	Erase(context.Context, deletion.Users) (pushdapi.Erased, error)
 	Wiped(context.Context) (pushdapi.Wiped, error)
 }
 
@@ -71,8 +73,16 @@ func (p *Server) erase(r *http.Request) (any, error) {
 	if order.User != "" {
 		users = append(users, order.User)
 	}
-	if len(users) == 0 || len(users) > pushdapi.EraseMax || order.User != "" && order.Users != nil {
-		return nil, message.BadField("give either user, or users with 1 to %d names", pushdapi.EraseMax)
+	if !isOneOf(order.User != "", order.Users != nil, order.Prefix != "") || order.Users != nil && len(users) == 0 || len(users) > pushdapi.EraseMax {
+		return nil, message.BadField("give one of user, prefix, and users with 1 to %d names", pushdapi.EraseMax)
+	}
+	if order.All != (order.Prefix != "") {
+		return nil, message.BadField(`"all":true belongs to a prefix, and confirms that all users with that prefix are meant`)
+	}
+	if order.Prefix != "" {
+		if err := cmp.Or(checkName("the prefix", order.Prefix), access.From(r.Context()).NeedUser(order.Prefix+"*")); err != nil { // only a pattern can cover that name
+			return nil, err
+		}
 	}
 	for _, user := range users {
 		if err := checkName("a user's name", user); err != nil {
@@ -83,7 +93,7 @@ func (p *Server) erase(r *http.Request) (any, error) {
 		}
 	}
 	p.Revoked.add("erased users", access.Actor(r.Context()))
-	return p.Eraser.Erase(r.Context(), users)
+	return p.Eraser.Erase(r.Context(), deletion.Users{Names: users, Prefix: order.Prefix})
 }
 
 func (p *Server) wiped(r *http.Request) (any, error) { return p.Eraser.Wiped(r.Context()) }

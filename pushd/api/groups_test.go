@@ -13,7 +13,7 @@ import (
 )
 
 func TestGroupsAPI(t *testing.T) {
-	r := newRig(t, "orders.max", "3")
+	r := newRig(t, "orders.max", "2")
 	f := func(method, path string, status int, want string) {
 		t.Helper()
 		if code, got := r.call(method, path, ""); code != status || !strings.HasPrefix(got, want) {
@@ -27,9 +27,9 @@ func TestGroupsAPI(t *testing.T) {
 	if got := r.Router.Revocations.Groups("é/"); !slices.Equal(got, []string{"a/b"}) {
 		t.Errorf("é/ is to be in %q, want a/b", got)
 	}
-	f("PUT", "/v1/groups/h/members/ann", 503, `{"code":"memory","error":"the node has reached its limit of membership overrides`)
-	f("PUT", "/v1/groups/g/members/ann", 200, `{"connections":1}`) // said before
-	f("DELETE", "/v1/users/bob/sessions?bar=1m", 503, `{"code":"memory"`)
+	f("PUT", "/v1/groups/h/members/ann", 503, `{"code":"memory","error":"the node `)
+	f("PUT", "/v1/groups/g/members/ann", 200, `{"connections":1}`)    // said before
+	f("DELETE", "/v1/users/bob/sessions?bar=1m", 200, `{"kicked":1}`) // bans have their own quota
 
 	const some = `{"group":"g","count":3,"connections":4,"members":[`
 	f("GET", "/v1/groups/g/members", 200, some+`{"user":"ann","connections":2},{"user":"bob","connections":1},{"user":"carl","connections":1}]}`)

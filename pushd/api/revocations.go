@@ -50,7 +50,7 @@ func (p *Server) serveEntry(w http.ResponseWriter, r *http.Request, what string,
 	response, unanswered, storeErr := apply(r, e)
 	diskErr := <-saved
 	if !isFromNode(r) {
-		p.broker.SendOrder(e, unanswered)
+		p.broker.SendOrders([]revocation.Entry{e}, unanswered)
 		p.Revoked.add(what, access.Actor(r.Context()))
 		// The project's signers give iat in whole milliseconds. A token that follows the response must count as later.
 		time.Sleep(min(time.Millisecond, time.Until(time.UnixMicro(e.Stamp).Add(time.Millisecond))))

@@ -9,6 +9,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/broker/brokertest"
 	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 )
 
 type rig struct {
@@ -45,7 +46,7 @@ func (e localEraser) Delete(_ context.Context, entry revocation.Entry) ([]string
 	return nil, e.Give(&entry, 0)
 }
 
-func (localEraser) Erase(context.Context, []string) (pushdapi.Erased, error) {
+func (localEraser) Erase(context.Context, deletion.Users) (pushdapi.Erased, error) {
 	return pushdapi.Erased{Complete: true, Nodes: theNode}, nil
 }
 

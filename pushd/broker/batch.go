@@ -21,6 +21,7 @@ import (
 type batch struct {
 	p          *Broker
 	at         int64            // time of publish, ns
+	published  int64            // see slab.Meta; of the message that is being added
 	upload     time.Duration    // see Options.Upload
 	receipt    *receipt.Receipt // nil if no publisher waits
 	unexpected uint32           // items that the receipt does not expect yet
@@ -51,7 +52,7 @@ func (p *Broker) newBatch() batch {
 
 // begin starts a batch whose messages count as published at a time.
 func (b *batch) begin(now int64, r *receipt.Receipt) {
-	b.at, b.upload = now, 0
+	b.at, b.published, b.upload = now, time.Now().UnixMicro(), 0
 	b.receipt, b.unexpected = r, 0
 	b.tally = Counts{}
 }
@@ -175,7 +176,7 @@ func (b *batch) encode(s *message.Message, user *message.Text, transit slab.Age)
 	if to == nil {
 		to, kind = &s.Group, targetGroup
 	}
-	meta := slab.Meta{At: b.at, Transit: transit, Class: s.Class}
+	meta := slab.Meta{At: b.at, Published: b.published, Transit: transit, Class: s.Class}
 	now := reactor.MS(b.at)
 	if window := b.p.Knobs.DedupWindow.Get(); window > 0 && s.ID.Given() {
 		place, seen := b.p.dedup.remember(max(1, b.sum(to.Val, s.ID.Val)), kind, now, uint32(window/time.Millisecond))

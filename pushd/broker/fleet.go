@@ -39,8 +39,9 @@ type Fleet interface {
 	Attend([]router.Arrival) bool
 	// StandbyOf returns the node that holds the second copy of a user's replay buffer, or "".
 	StandbyOf(user string) string
-	// SendOrder queues an order on the links to some nodes. A node whose link fails gets it when the link returns.
-	SendOrder(e revocation.Entry, nodes []string)
+	// SendOrders queues entries on the links to some nodes. It returns when each node has them, or has been silent for so
+	// long that it knows to compare its record.
+	SendOrders(entries []revocation.Entry, nodes []string)
 }
 
 // announceMax is shorter than the time that other nodes wait for a response of this node.
@@ -74,6 +75,7 @@ const (
 	fieldPublished // a stamp of package transit
 	fieldLabels    // how many bytes at the end of the data are the labels
 	fieldRetained  // when a retained message was published, in µs since 1970
+	fieldAccepted  // see slab.Meta.Published
 )
 
 // forwarded is the messages of an intake that go to their owners.
@@ -103,6 +105,7 @@ func (in *intake) forward(s *message.Message, user *message.Text) {
 	}
 	e.Uint(fieldMark, in.nextMark())
 	e.Uint(fieldPublished, in.stamp(s))
+	e.Uint(fieldAccepted, uint64(in.published))
 	e.Bytes(fieldID, s.ID.Raw)
 	e.Bytes(fieldKey, s.Key.Raw)
 	e.Uint(fieldClass, uint64(s.Class))

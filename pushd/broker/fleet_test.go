@@ -53,7 +53,7 @@ func TestRelay(t *testing.T) {
 	if c := to.Snapshot(); c.Published != 0 || c.Absent != 0 {
 		t.Errorf("counted twice in the fleet: %+v", c)
 	}
-	if it := to.FakeLoops.Items[0]; to.Messages.Meta(it.Msg).Class != push.ClassVolatile {
+	if to.FakeLoops.Metas[0].Class != push.ClassVolatile {
 		t.Error("the class is lost")
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/config/knob"
-	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
 // Knobs are the settings of publishing.
@@ -27,7 +26,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 	return Knobs{
 		MessageBytes: r.Bytes(knob.Spec{Name: "message.bytes_max", Risk: knob.Medium,
 			Help: `Maximum size of a message's data. Larger messages are refused with the reason "oversize". A publish stream that is already open keeps the maximum line length that applied when it was opened.`},
-			64<<10, 1<<10, int64(slab.TailMax/2)),
+			64<<10, 1<<10, messageBytesLimit),
 		BodyBytes: r.Bytes(knob.Spec{Name: "send.body_bytes_max", Risk: knob.Low,
 			Help: "Maximum body size of POST /v1/send and /v1/broadcast, including the list of users."}, 1<<20, 4<<10, 64<<20),
 		UsersMax: r.Int(knob.Spec{Name: "send.users_max", Unit: "users", Risk: knob.Medium,
@@ -62,3 +61,6 @@ func (k Knobs) FollowMemory(memory int64) {
 
 // WaitMax limits every wait for outcomes.
 const WaitMax = 30 * time.Second
+
+// messageBytesLimit leaves about half of slab.TailMax for the other fields of a frame.
+const messageBytesLimit = 1_048_552

@@ -72,7 +72,7 @@ func (b *relayBatch) toMany(s *message.Message, msg slab.Ref) message.Outcome {
 func (b *relayBatch) decode(body []byte, from routing.Source) (way transit.Way, valid bool) {
 	s := &b.message
 	s.Reset()
-	b.entryMark = 0
+	b.entryMark, b.published = 0, 0
 	way = transit.Way{Sent: from.Sent, Routed: from.Routed}
 	f := handover.Read(body)
 	for f.Next() {
@@ -98,6 +98,8 @@ func (b *relayBatch) decode(body []byte, from routing.Source) (way transit.Way, 
 			s.Retain, b.retainedAt = true, f.Int()
 		case fieldMark:
 			b.entryMark = f.Uint
+		case fieldAccepted:
+			b.published = int64(f.Uint)
 		case fieldPublished:
 			way.Published = f.Uint
 		default:

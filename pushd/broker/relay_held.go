@@ -12,7 +12,8 @@ import (
 )
 
 // A standby keeps the messages of other nodes' clients as they came from the owner, because few are ever replayed.
-// The messages that it copies from a gateway's log are encoded already, and have these fields besides fieldMark.
+// The messages that it copies from a gateway's log are encoded already, and have these fields besides fieldMark
+// and fieldAccepted.
 const (
 	fieldCopiedTail = iota + 1
 	fieldCopiedName
@@ -31,6 +32,7 @@ func (r *Relay) Describe(msg slab.Ref, name string, mark uint64) (body []byte, a
 		e.Uint(fieldCopiedTTL, uint64(max(1, int32(meta.Deadline-reactor.MS(meta.At)))))
 	}
 	e.Uint(fieldMark, mark)
+	e.Uint(fieldAccepted, uint64(meta.Published))
 	return e, time.Duration(r.p.Clock() - meta.At)
 }
 
@@ -63,7 +65,7 @@ func (r *Relay) Restore(body []byte, age time.Duration, user, group string) slab
 	if user != "" {
 		to = &s.User
 	}
-	msg, tail, ok := r.p.Messages.New(s.TailLen(to), r.heldMeta(age, s.Class, s.TTL))
+	msg, tail, ok := r.p.Messages.New(s.TailLen(to), r.heldMeta(age, b.published, s.Class, s.TTL))
 	if ok {
 		s.AppendTail(tail[:0], to)
 	}
@@ -74,6 +76,7 @@ func (r *Relay) restoreCopied(body []byte, age time.Duration, name string) slab.
 	var tail, to []byte
 	var class push.Class
 	var ttl time.Duration
+	var published int64
 	for f := handover.Read(body); f.Next(); {
 		switch f.Num {
 		case fieldCopiedTail:
@@ -82,6 +85,8 @@ func (r *Relay) restoreCopied(body []byte, age time.Duration, name string) slab.
 			to = f.Raw
 		case fieldCopiedClass:
 			class = push.Class(min(f.Uint, uint64(push.ClassCount)-1))
+		case fieldAccepted:
+			published = int64(f.Uint)
 		case fieldCopiedTTL:
 			ttl = time.Duration(uint32(f.Uint)) * time.Millisecond
 		}
@@ -89,13 +94,13 @@ func (r *Relay) restoreCopied(body []byte, age time.Duration, name string) slab.
 	if string(to) != name {
 		return 0
 	}
-	msg, room, _ := r.p.Messages.New(len(tail), r.heldMeta(age, class, ttl))
+	msg, room, _ := r.p.Messages.New(len(tail), r.heldMeta(age, published, class, ttl))
 	copy(room, tail)
 	return msg
 }
 
-func (r *Relay) heldMeta(age time.Duration, class push.Class, ttl time.Duration) slab.Meta {
-	meta := slab.Meta{At: r.p.Clock() - int64(age), Class: class}
+func (r *Relay) heldMeta(age time.Duration, published int64, class push.Class, ttl time.Duration) slab.Meta {
+	meta := slab.Meta{At: r.p.Clock() - int64(age), Published: published, Class: class}
 	if ttl > 0 {
 		meta.Deadline = max(1, reactor.MS(meta.At+int64(ttl)))
 	}

@@ -9,6 +9,9 @@ import (
 // each under a slot of publish.concurrency. Only tasks in different lanes run in parallel. A goroutine that
 // adds tasks runs them itself if it can, which saves waking a thread.
 type Relay struct {
+	// Held reports whether tasks must wait, and must not wait itself. Call Start when it has become false. It may be nil.
+	Held func() bool
+
 	p *Broker
 
 	mu      sync.Mutex
@@ -100,7 +103,7 @@ func (r *Relay) Full() bool {
 // next returns the index of the first task that can run now, or -1.
 func (r *Relay) next() int {
 	switch {
-	case r.closed || len(r.tasks) == 0 || slices.Contains(r.running, allLanes):
+	case r.closed || len(r.tasks) == 0 || slices.Contains(r.running, allLanes) || r.Held != nil && r.Held():
 		return -1
 	case len(r.running) == 0:
 		return 0

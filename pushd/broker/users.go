@@ -48,6 +48,11 @@ func (p *Broker) Kick(user string) pushdapi.Kicked {
 	return p.kickEach(user, func(h push.Handle) error { return p.Sessions.Kick(h, push.CloseKicked) })
 }
 
+// Reconnect closes a user's connections, and asks their clients to resume.
+func (p *Broker) Reconnect(user string) {
+	p.kickEach(user, func(h push.Handle) error { return p.Sessions.Kick(h, push.CloseDrain) })
+}
+
 // kickEach calls kick with each connection of a user, and counts the results.
 func (p *Broker) kickEach(user string, kick func(push.Handle) error) pushdapi.Kicked {
 	var k pushdapi.Kicked
@@ -66,10 +71,10 @@ func (p *Broker) kickEach(user string, kick func(push.Handle) error) pushdapi.Ki
 	return k
 }
 
-// SendOrder makes sure that an entry reaches the nodes that have not responded to the back end's request.
-func (p *Broker) SendOrder(e revocation.Entry, unanswered []string) {
+// SendOrders makes sure that entries reach the nodes that have not responded to the back end's request.
+func (p *Broker) SendOrders(entries []revocation.Entry, unanswered []string) {
 	if p.Fleet != nil && len(unanswered) > 0 {
-		p.Fleet.SendOrder(e, unanswered)
+		p.Fleet.SendOrders(entries, unanswered)
 	}
 }
 

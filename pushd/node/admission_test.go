@@ -56,6 +56,22 @@ func changeMember(t *testing.T, n *testnode.Node, method, group, user string) {
 	}
 }
 
+func TestReloadedPageLearnsThatItMayHaveLostAGroup(t *testing.T) {
+	t.Parallel()
+	n := startWithTokens(t, withInbox)
+	waitUntilStored(t, n)
+	load := func(last string, groups ...string) *reader {
+		return read(t, n, "resume=1&gpos=@&last="+last+"&token="+signed(claims{"sub": "ann", "groups": append([]string{}, groups...)}), 0)
+	}
+	c := load("", "room")
+	c.next(`"group":"room","gpos"`)
+	pos := c.pos()
+	c.leave(n)
+	storeToGroup(t, n, "room", "withheld")
+	changeMember(t, n, "DELETE", "room", "ann")
+	load(pos).next(`"type":"gap"`)
+}
+
 func TestGroupIsReplayedOnlyFromTheAdmission(t *testing.T) {
 	t.Parallel()
 	keepers := testkeeper.Start(t, 1, nil)

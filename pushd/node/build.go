@@ -170,7 +170,8 @@ func (n *Node) buildRouter(clock *reactor.Clock, messages *slab.Messages) (*rout
 			n.fleet.AwaitBackup(ctx)
 		}
 	}
-	feeds := events.Config{Node: n.cfg.NodeName, Epoch: n.epoch, Knobs: n.knobs.events, Log: n.log}
+	feeds := events.Config{Node: n.cfg.NodeName, Epoch: n.epoch, Knobs: n.knobs.events, Log: n.log,
+		Hides: n.revocations.HidesFields, AwaitDeletions: n.awaitRevocations}
 	presence := &webhooks.Presence{}
 	if n.cfg.Events.Fleet {
 		feeds.Fleet, feeds.AwaitBackup = setOnline, awaitBackup
@@ -230,7 +231,8 @@ func (n *Node) buildBroker() {
 	}
 	s.Fleet.Others = n.fleet
 	s.Fleet.DedupWindow = n.knobs.publish.DedupWindow.Get
-	n.fleet.Attach(s.Router, n.publish.NewRelay(), n.publish.Transit)
+	n.relay = n.publish.NewRelay()
+	n.fleet.Attach(s.Router, n.relay, n.publish.Transit)
 	if n.heir == nil { // a successor learns of its peers in Member.Expect, once it has its connections
 		others, _ := n.member.Peers().Others()
 		n.fleet.SetApart(n.member.Apart(others))

@@ -39,7 +39,7 @@ func (n *Node) buildRequests() {
 	if n.cfg.StandsAlone() {
 		return
 	}
-	n.catchUp = catchup.New(catchup.Config{Record: n.revocations, Peers: n.reachablePeers, Ask: asker.AskOne})
+	n.buildCatchUp(asker.AskOne)
 	n.api.Others, n.api.Dropped = asker, n.member.Dropped
 	n.api.Stopped = n.member.Stopped
 	asker.Expected = n.member.Expected

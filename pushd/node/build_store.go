@@ -36,8 +36,8 @@ func (n *Node) buildStore() {
 		Uptime: func() time.Duration { return n.figures.Mono(time.Now()) },
 		Hooks: manager.Hooks{
 			Events:    store.Events{Settled: n.publish.Stored, Arrived: n.publish.Arrived, Followed: n.loops.Follow},
-			Deletions: n.revocations,
-			Wrote:     n.stored.Wrote, Parked: n.stored.Parked, Acked: n.stored.Acked, WantsAcks: n.events.WantsAcks, Evicted: n.stored.Evicted, Joined: n.publish.Joined,
+			Deletions: n.revocations, Withholds: n.withholdsStored,
+			Wrote: n.stored.Wrote, Parked: n.stored.Parked, Acked: n.stored.Acked, WantsAcks: n.events.WantsAcks, Evicted: n.stored.Evicted, Joined: n.publish.Joined,
 			Found:     func() { n.loops.Each((*session.Table).MailCame) },
 			Rewound:   func(to uint64) { n.loops.Each(func(t *session.Table) { t.RewindMail(to) }) },
 			Restored:  func() { n.loops.Each((*session.Table).RefetchMail) },
@@ -62,7 +62,8 @@ func (n *Node) buildStore() {
 	n.preflight.Store = n.inbox
 	placement.Placer{Member: n.member, Region: n.cfg.Keeper.LabelMap()["region"], Store: n.inbox, Fleet: n.fleet, Follower: n.keepers.Follower,
 		Relayout: func() { n.loops.Each((*session.Table).RelayoutMail) }}.Follow()
-	n.api.Jobs = jobs.New(jobs.Config{Node: n.cfg.NodeName, Store: n.inbox.Main(), Knobs: n.knobs.jobs, Send: n.api.Send, SliceMax: n.knobs.publish.UsersMax.Get,
+	n.api.Jobs = jobs.New(jobs.Config{Node: n.cfg.NodeName, Store: n.inbox.Main(), Knobs: n.knobs.jobs, Send: n.api.Send, Hides: n.revocations.HidesFields,
+		SliceMax:   n.knobs.publish.UsersMax.Get,
 		TokenValid: n.bearers.Valid})
 }
 
@@ -81,14 +82,17 @@ func (n *Node) reportUnacked(m *store.Message) (done func() bool, err error) {
 	if n.revocations.Hides(m) {
 		return func() bool { return true }, nil
 	}
-	return n.events.Unacked(string(m.To), m.Seq, m.Data)
+	return n.events.Unacked(m)
 }
 
 func (n *Node) buildEraser() {
 	n.eraser = erase.New(erase.Config{Node: n.cfg.NodeName, StateDir: n.cfg.StateDir, Dir: filepath.Join(n.cfg.StateDir, "inbox"), External: n.cfg.Fleet.NATS != "", Log: n.log,
 		Record: n.revocations, AgeMax: n.knobs.inbox.Age.Get,
 		Replica: n.member.Replica, OwnsReplica: n.member.OwnsReplica, Shard: n.cfg.Fleet.Shard, Shards: n.inbox.Names, Inbox: n.inbox.Await,
-		Peers: n.peers.Names, Stopped: n.member.Stopped, Ask: n.peers.Asker.AskOne, Forget: n.conns.Forget})
+		Peers: n.peers.Names, Stopped: n.member.Stopped, Ask: n.peers.Asker.AskOne, Forget: n.conns.Forget, SendOrders: n.publish.SendOrders})
+	if n.api.Jobs != nil {
+		n.eraser.EndDeletedJobs = n.api.Jobs.EndDeleted
+	}
 	n.api.Eraser = n.eraser
 	n.member.Go(n.eraser.RunReplica)
 }

@@ -110,6 +110,8 @@ type Node struct {
 	fleet    *fleet.Fleet // nil if the node stands alone
 	peers    peers.Directory
 	catchUp  *catchup.Puller // nil if the node stands alone
+	applying catchup.Pending
+	relay    *broker.Relay // nil if the node stands alone
 	nodeInfo *nodeinfo.Exchange
 	inbox    *shards.Store // nil if the node can have none
 	eraser   *erase.Eraser

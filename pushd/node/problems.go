@@ -50,7 +50,7 @@ func (n *Node) setCutOff(cutOff bool) {
 	if cutOff {
 		n.catchUp.SetBehind()
 	}
-	cutOff = cutOff || n.catchUp.Behind() && !n.member.Alone()
+	cutOff = cutOff || n.catchUp.Behind() && (!n.member.Alone() || n.member.IsGateway())
 	n.cutOff.Store(cutOff)
 	n.publish.SetCutOff(cutOff)
 	isolated := n.member.Isolated()
@@ -75,7 +75,7 @@ func (n *Node) whyNotReady() error {
 		return errors.New(p.Message)
 	}
 	if n.cutOff.Load() {
-		return errors.New("the gateway is copying the revocations that it has missed")
+		return errors.New("the node is copying the revocations that it has missed")
 	}
 	if p := n.restore.Problem(); p != nil {
 		return errors.New(p.Message)

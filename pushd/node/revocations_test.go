@@ -186,8 +186,12 @@ func TestLibraryResumesWithNewRights(t *testing.T) {
 	if k, err := backEnd(n).RevokeTokens(t.Context(), "ann"); err != nil || k.Kicked != 1 {
 		t.Fatal(k, err)
 	}
+	expect("removed[acme:doc]", "removed[acme:news]")
+	if err := room.Ready(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 	send("2")
-	expect("news 2", "removed[acme:doc]", "removed[acme:news]", "room 2")
+	expect("news 2", "room 2")
 }
 
 func TestRemovedKeyClosesItsConnections(t *testing.T) {

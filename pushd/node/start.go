@@ -46,6 +46,9 @@ func (n *Node) Start(ctx context.Context) error {
 	if n.heir != nil {
 		n.running.Go(func() { n.heir.Finish(n.inheritState) }) // ended by the predecessor
 	} else {
+		if n.joining {
+			n.catchUp.SetBehind()
+		}
 		n.openState()
 		n.events.DeleteSaved(n.cfg.StateDir)
 		if err := n.listenAfterJoining(ctx); err != nil {

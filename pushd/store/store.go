@@ -53,15 +53,24 @@ type Reader interface {
 }
 
 // Admission says that a user may read the messages of groups after a position. An earlier admission to a group stays
-// in force until a back end removes the user.
+// in force until a back end removes the user, or revokes their tokens.
 type Admission struct {
 	User   string
 	Groups []string
+	After  []int64 // for each group, the stamp of the latest revocation that the user's tokens have passed; may be nil
 	Since  uint64
 	Kind   AdmissionKind
 	// Settled, if set, is called once after a successful Admit: when the admission would survive the crash of this
 	// node, or as soon as the store has failed or taken too long. It must not wait.
 	Settled func()
+}
+
+// Rights is what back ends have taken back. Its times are in µs since 1970, and 0 stands for never.
+type Rights interface {
+	// RightsEnded returns the time of the latest revocation that may have taken a group from a user.
+	RightsEnded(user, group string) int64
+	// LastMoved returns when a back end last ended a user's follow of a group, removed them, or lifted that removal.
+	LastMoved(user, group string) int64
 }
 
 // AdmissionKind says what a node knows about the time before an admission.

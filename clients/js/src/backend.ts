@@ -215,8 +215,10 @@ export interface ServerApi {
   readonly liftRemoval: (group: string, user: string) => Promise<Moved>;
   /** Makes messages unreadable on all nodes, without a gap for clients. */
   readonly delete: (messages: Deletion) => Promise<Coverage>;
-  /** Makes all data of up to 1,000 users unreadable, including the group messages whose `from` is one of them, and refuses their earlier tokens. */
+  /** Makes all data of up to 1,000 users unreadable, including the messages whose `from` is one of them, and refuses their earlier tokens. */
   readonly erase: (...users: string[]) => Promise<Erased>;
+  /** Erases all users whose names begin with a prefix, such as "acme:". It does not count their messages. */
+  readonly erasePrefix: (prefix: string) => Promise<Erased>;
   /** Reports how far deleted data is gone from the disks. */
   readonly wiped: () => Promise<Wiped>;
   /** Makes a user follow up to 256 further groups in one write. It adds all of them, or none. */
@@ -320,6 +322,7 @@ export function serverApi(nodes: string | string[], options: Options = {}): Serv
     liftRemoval: (group, user) => call("DELETE", ["groups", group, "removals", user]),
     delete: messages => call("POST", ["delete"], {}, messages),
     erase: (...users) => call("POST", ["erase"], {}, { users }),
+    erasePrefix: prefix => call("POST", ["erase"], {}, { prefix, all: true }),
     wiped: () => call("GET", ["wipe"]),
     members: (group, after) => call("GET", ["groups", group, "members"], { after }),
     addMember: (group, user) => call("PUT", ["groups", group, "members", user]),

@@ -99,6 +99,12 @@ func (c *Client) Follow(ctx context.Context, user, group string) (f Follows, err
 	return f, err
 }
 
+// Unfollow undoes Follow.
+func (c *Client) Unfollow(ctx context.Context, user, group string) (f Follows, err error) {
+	err = c.do(ctx, http.MethodDelete, userPath(user)+"/groups/"+escape(group), nil, nil, &f)
+	return f, err
+}
+
 // RemoveMember takes a user out of a group.
 func (c *Client) RemoveMember(ctx context.Context, group, user string) (m Moved, err error) {
 	err = c.do(ctx, http.MethodDelete, groupPath(group)+"/"+escape(user), nil, nil, &m)

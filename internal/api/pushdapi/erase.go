@@ -27,10 +27,12 @@ type Deleted struct {
 // EraseMax limits the users of one EraseOrder.
 const EraseMax = 1000
 
-// EraseOrder is the body of POST /v1/erase. It has one of the fields.
+// EraseOrder is the body of POST /v1/erase. It has User, Users, or Prefix with All.
 type EraseOrder struct {
-	User  string   `json:"user,omitempty"`
-	Users []string `json:"users,omitempty"`
+	User   string   `json:"user,omitempty"`
+	Users  []string `json:"users,omitempty"`
+	Prefix string   `json:"prefix,omitempty"`
+	All    bool     `json:"all,omitempty"`
 }
 
 // The states of a node in an erasure or a wipe.
@@ -52,7 +54,7 @@ type ErasedNode struct {
 // Erased is the answer to POST /v1/erase.
 type Erased struct {
 	Complete bool         `json:"complete"` // all nodes are NodeErased, so the data is unreadable
-	Messages uint64       `json:"messages"` // stored messages to the users
+	Messages uint64       `json:"messages"` // stored messages to the users; not counted for a prefix
 	Follows  int          `json:"follows"`
 	Nodes    []ErasedNode `json:"nodes"`
 	// ExternalStore is set if the store is an external NATS, whose disks the nodes cannot overwrite.
@@ -77,6 +79,12 @@ func (c *Client) Delete(ctx context.Context, d Deletion) (result Deleted, err er
 // Erase makes the data of users unreadable on all nodes. It waits for them, beyond the client's timeout.
 func (c *Client) Erase(ctx context.Context, users ...string) (e Erased, err error) {
 	err = c.await(ctx, http.MethodPost, "/v1/erase", EraseOrder{Users: users}, &e)
+	return e, err
+}
+
+// ErasePrefix is Erase for all users whose names have a prefix.
+func (c *Client) ErasePrefix(ctx context.Context, prefix string) (e Erased, err error) {
+	err = c.await(ctx, http.MethodPost, "/v1/erase", EraseOrder{Prefix: prefix, All: true}, &e)
 	return e, err
 }
 

@@ -38,7 +38,8 @@ type Loops struct {
 	Held  []reactor.Item
 	Got   []string // "handle tail" of each item
 	Items []reactor.Item
-	Posts int // calls of Post
+	Metas []slab.Meta // of their messages, which may have been freed since
+	Posts int         // calls of Post
 }
 
 // Count implements broker.Loops.
@@ -59,7 +60,7 @@ func (l *Loops) Post(loop int, items []reactor.Item) int {
 		it := items[i]
 		if !l.Quiet {
 			l.Got = append(l.Got, it.H.String()+" "+string(l.msgs.Tail(it.Msg)))
-			l.Items = append(l.Items, it)
+			l.Items, l.Metas = append(l.Items, it), append(l.Metas, *l.msgs.Meta(it.Msg))
 		}
 		if l.Hold {
 			l.Held = append(l.Held, it)
@@ -263,8 +264,8 @@ func (*Fleet) ShortWindow() time.Duration { return 0 }
 
 func (*Fleet) Attend([]router.Arrival) bool { return true }
 
-// SendOrder implements broker.Fleet.
-func (*Fleet) SendOrder(revocation.Entry, []string) {}
+// SendOrders implements broker.Fleet.
+func (*Fleet) SendOrders([]revocation.Entry, []string) {}
 
 // NameOf implements broker.Fleet.
 func (*Fleet) NameOf(group bool, name []byte) partition.Name { return partition.NameOf(group, name) }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/security/redact"
 	"github.com/pushfleet/pushfleet/pushd/message/webhook"
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 )
 
 // Why a client's message is refused.
@@ -57,6 +58,10 @@ type Config struct {
 	Fleet func(user string, online bool) bool
 	// AwaitBackup, if set, is called before each request. It waits until the fleet would report a crash of this node.
 	AwaitBackup func(context.Context)
+	// Hides, if set, reports whether a back end has deleted a message to a user from a time, in ms since 1970.
+	// AwaitDeletions must then be set too. It waits until the node knows the deletions of the other nodes.
+	Hides          func(user string, f deletion.Fields, at int64) bool
+	AwaitDeletions func(context.Context)
 }
 
 // Feed is what a node has to tell its back end. Its methods may be called from any

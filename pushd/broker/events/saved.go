@@ -54,8 +54,10 @@ func (s *Feeds) save(dir string) (events uint32, err error) {
 	for app, f := range s.All() {
 		f.mu.Lock()
 		for _, r := range slices.Concat(f.aside.requests, f.waiting) {
-			all[app] = append(all[app], savedRequest{r.id, f.epochOf(r), r.at, r.events, r.text})
-			events += r.events
+			if text, count := f.withoutDeleted(r); count > 0 {
+				all[app] = append(all[app], savedRequest{r.id, f.epochOf(r), r.at, count, text})
+				events += count
+			}
 		}
 		f.mu.Unlock()
 	}

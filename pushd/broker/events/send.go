@@ -1,6 +1,7 @@
 package events
 
 import (
+	"bytes"
 	"encoding/json"
 	"net/http"
 	"strconv"
@@ -128,15 +129,19 @@ func (f *Feed) post(sender *webhook.Sender, t Target, r *request) *webhook.Failu
 	if f.AwaitBackup != nil {
 		f.AwaitBackup(f.ctx)
 	}
+	if f.Hides != nil && bytes.Contains(r.text, []byte(unackedType)) {
+		f.AwaitDeletions(f.ctx)
+	}
 	return sender.Post(f.ctx, f.request(t, r))
 }
 
 func (f *Feed) request(t Target, r *request) webhook.Request {
 	node, _ := json.Marshal(f.Node)
-	body := make([]byte, 0, len(r.text)+len(node)+200)
+	events, _ := f.withoutDeleted(r)
+	body := make([]byte, 0, len(events)+len(node)+200)
 	body = append(r.at.UTC().AppendFormat(append(body, `{"type":"push.events","timestamp":"`...), timeForm), `","data":{"node":`...)
 	body = append(append(append(append(body, node...), `,"epoch":"`...), f.epochOf(r)...), `","events":[`...)
-	body = append(append(body, r.text...), `]}}`...)
+	body = append(append(body, events...), `]}}`...)
 	at := strconv.FormatInt(time.Now().Unix(), 10)
 	signature := http.Header{"Webhook-Id": {r.id}, "Webhook-Timestamp": {at}, "Webhook-Signature": {sign(t.Secrets, r.id, at, body)}}
 	return webhook.Request{URL: t.URL, Headers: t.Headers, Signature: signature, Body: body}

@@ -1,6 +1,7 @@
 package events
 
 import (
+	"bytes"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -8,36 +9,45 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/message/webhook"
+	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 )
 
 var errFull = errors.New("the event queue is more than half full, so unacked events are postponed")
 
 // Unacked is Feed.Unacked for the user's feed.
-func (s *Feeds) Unacked(user string, seq uint64, tail []byte) (done func() bool, err error) {
-	f := s.Of(user)
+func (s *Feeds) Unacked(m *store.Message) (done func() bool, err error) {
+	f := s.Of(string(m.To))
 	if f == nil {
 		return nil, errors.New("this node has no webhook for the user's application: configure the same webhooks on all nodes")
 	}
-	return f.Unacked(user, seq, tail)
+	return f.Unacked(m)
 }
 
-// Unacked queues the event for a stored message that its user has not acknowledged. tail is the message as the
-// store has it, without data if it was deleted. done reports whether the event has left the queue. If the event cannot
+// Unacked queues the event for a stored message that its user has not acknowledged. The message has no data if
+// retention has deleted it. done reports whether the event has left the queue. If the event cannot
 // be queued now, the caller should retry later.
-func (f *Feed) Unacked(user string, seq uint64, tail []byte) (done func() bool, err error) {
+func (f *Feed) Unacked(stored *store.Message) (done func() bool, err error) {
+	user := string(stored.To)
 	var m struct {
-		ID, Event string
-		Data      json.RawMessage
+		ID, Event, From string
+		Data            json.RawMessage
 	}
-	if err := json.Unmarshal(append([]byte{'{'}, tail...), &m); err != nil {
+	if err := json.Unmarshal(append([]byte{'{'}, stored.Data...), &m); err != nil {
 		return nil, err
 	}
-	text := strconv.AppendUint(append(field(nil, "user", user), `,"unacked":`...), seq, 10)
+	text := strconv.AppendUint(append(field(nil, "user", user), `,"unacked":`...), stored.Seq, 10)
 	if m.ID != "" {
 		text = field(text, "id", m.ID)
 	}
 	if m.Event != "" {
 		text = field(text, "event", m.Event)
+	}
+	if m.From != "" {
+		text = field(text, "from", m.From)
+	}
+	if stored.Time != 0 {
+		text = strconv.AppendInt(append(text, `,"time":`...), stored.Time, 10)
 	}
 	if m.Data == nil {
 		m.Data = []byte(`null,"deleted":true`)
@@ -54,6 +64,32 @@ func (f *Feed) Unacked(user string, seq uint64, tail []byte) (done func() bool, 
 	}
 	at := f.add(f.laneOf(user), "unacked", time.Now(), text).at
 	return func() bool { return f.passed(at) }, nil
+}
+
+const unackedType = `"type":"unacked"`
+
+// withoutDeleted returns the events of a request, less the unacked events whose messages a back end has deleted since
+// they were queued, and their number.
+func (f *Feed) withoutDeleted(r *request) (text []byte, count uint32) {
+	var events []json.RawMessage
+	if f.Hides == nil || !bytes.Contains(r.text, []byte(unackedType)) || json.Unmarshal(slices.Concat([]byte("["), r.text, []byte("]")), &events) != nil {
+		return r.text, r.events
+	}
+	for _, event := range events {
+		var head struct {
+			Type string
+			Time int64 // without it, the message counts as older than all deletions
+		}
+		_ = json.Unmarshal(event, &head) // it is valid JSON
+		if fields := deletion.FieldsOf(event[1:]); head.Type == "unacked" && f.Hides(string(fields.User), fields, head.Time) {
+			continue
+		}
+		if count++; count > 1 {
+			text = append(text, ',')
+		}
+		text = append(text, event...)
+	}
+	return text, count
 }
 
 // passed reports whether the request that was begun at a time has left the queue with all its parts.

@@ -21,6 +21,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/config/knob"
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 )
 
 // Store holds records; see streams.Client.
@@ -54,7 +55,9 @@ type Config struct {
 	// TokenValid reports whether this node accepts the token with a name and an Owner.Token, where ""
 	// matches any. It is nil on a node that knows no tokens.
 	TokenValid func(name, token string) bool
-	Send       func(context.Context, *pushdapi.Send) (pushdapi.Result, error)
+	// Hides reports whether a back end has deleted a message to a user from a time, in ms since 1970. It may be nil.
+	Hides func(user string, f deletion.Fields, at int64) bool
+	Send  func(context.Context, *pushdapi.Send) (pushdapi.Result, error)
 }
 
 // Jobs is one node's part. Its methods may be called from any goroutine; errors other than
@@ -81,9 +84,10 @@ type job struct {
 }
 
 const (
-	keyBook  = "book"
-	pageSize = 1000
-	rateMax  = 1e6
+	keyBook       = "book"
+	messageSuffix = ".message"
+	pageSize      = 1000
+	rateMax       = 1e6
 )
 
 var idForm = regexp.MustCompile(`^\w[\w.:-]{0,63}$`)
@@ -237,7 +241,7 @@ func (b *book) add(j job, most int) (job, error) {
 }
 
 func (j *job) page(user int) string { return j.Key + "." + strconv.Itoa(user/pageSize) }
-func (j *job) message() string      { return j.Key + ".message" }
+func (j *job) message() string      { return j.Key + messageSuffix }
 
 // write stores the message and the users of a job, and counts them.
 func (s *Jobs) write(ctx context.Context, j *job, m *pushdapi.Send, roll Roll) error {

@@ -134,7 +134,7 @@ func (r *runner) send(ctx context.Context, j *job, n int) (_ int, result pushdap
 		return 0, result, refuse(http.StatusGone, "job", "the job's list of users expired after a week: start a new job")
 	}
 	n = min(n, len(m.Users)-from)
-	if m.Users = slices.DeleteFunc(m.Users[from:from+n], func(user string) bool { return user == "" }); len(m.Users) == 0 { // see Without
+	if m.Users = slices.DeleteFunc(m.Users[from:from+n], r.withoutMessage(j, &m)); len(m.Users) == 0 {
 		return n, result, nil
 	}
 	if result, err = r.Send(ctx, &m); err != nil {

@@ -11,9 +11,10 @@
 // The owner sends a retained message to every reachable node. When a link comes up, up to three nodes send each last
 // value again. If the receiver already has a value for the group, it keeps whichever was published later.
 //
-// The recent revocations are copied in the same way, and package catchup copies the others.
 // After a link has failed or returned, each node also sends its recent changes to the
 // next node by name, which passes on the changes that it lacked (share.go).
+//
+// Package catchup copies revocations. The links only carry one to a node that has missed its call (orders.go).
 package fleet
 
 import (
@@ -68,6 +69,7 @@ type Fleet struct {
 	router  *router.Router
 	gateway Gateway
 	transit *transit.Meter
+	watcher Watcher // may be nil
 	began   time.Time
 	after   func(time.Duration, func()) // calls a function later, on another goroutine
 
@@ -212,6 +214,9 @@ func (f *Fleet) tick() {
 		f.offerIfDue()
 		f.repairIfDue()
 		f.core.Tick()
+		if f.watcher != nil {
+			f.watcher.Observe(f.view.Running())
+		}
 	})
 }
 

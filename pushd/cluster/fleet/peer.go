@@ -183,6 +183,9 @@ func (p *peer) take(_ uint32, records link.Records) bool {
 		f.do(func() { p.handle(records, decoded) })
 		return true
 	}
+	if f.watcher != nil {
+		f.watcher.Heard(p.node)
+	}
 	if !f.gateway.Begin() {
 		return false
 	}
@@ -194,7 +197,7 @@ func (p *peer) take(_ uint32, records link.Records) bool {
 
 func needsGateway(records link.Records) bool {
 	for r, ok := records.Next(); ok; r, ok = records.Next() {
-		if len(r) > 0 && (r[0] == kindRetained || r[0] == kindOrder || r[0] == kindRing || routing.NeedsGateway(r)) {
+		if len(r) > 0 && (r[0] == kindRetained || r[0] == kindRing || routing.NeedsGateway(r)) {
 			return true
 		}
 	}
@@ -212,7 +215,9 @@ func (p *peer) handle(records link.Records, decoded []routing.Record) {
 			if answer := p.f.transit.Receive(p.node, r); answer != nil {
 				p.put(answer, true)
 			}
-		case kindRetained, kindOrder, kindRing:
+		case kindOrder:
+			p.f.onOrder(r[1:])
+		case kindRetained, kindRing:
 			p.f.onCopy(r)
 		default:
 			_ = p.f.core.Receive(p.node, record) // the sender's request fails in the end

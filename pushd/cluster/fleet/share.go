@@ -2,7 +2,6 @@ package fleet
 
 import (
 	"encoding/binary"
-	"encoding/json"
 	"errors"
 	"iter"
 	"slices"
@@ -10,25 +9,20 @@ import (
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/link"
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
-	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
-// Every node holds all last values, bans and membership overrides. Each has a stamp, and of two copies the
+// Every node holds all last values. Each has a stamp, and of two copies the
 // higher stamp wins. A node that is new, or was cut off, gets copies from the others when its links come up.
 //
 // A failure can also leave a change on only some of the other nodes. So after a link has failed or
 // returned, each node sends its recent changes to the next node by name, which passes on those that it lacked.
 const (
 	kindRetained byte = 'V' // a value of package retained
-	kindOrder    byte = 'Q' // a revocation.Order
-	kindRing     byte = '4' // how many more nodes may get the record (2 bytes), then one of the two records above
+	kindRing     byte = '4' // how many more nodes may get the record (2 bytes), then a kindRetained record
 
 	// retainedSenders is how many nodes send each record, so that a large fleet does not flood a new node.
 	retainedSenders = 3
-
-	// recentFor is how long a new link carries a revocation that no longer lasts.
-	recentFor = time.Hour
 
 	outagesMax = 4096
 )
@@ -44,12 +38,7 @@ func ringRecord(hops int, record []byte) []byte {
 	return append(binary.LittleEndian.AppendUint16([]byte{kindRing}, uint16(hops)), record...)
 }
 
-func orderRecord(e revocation.Entry) []byte {
-	text, _ := json.Marshal(e.Order()) // strings and numbers
-	return append([]byte{kindOrder}, text...)
-}
-
-// copies yields the records of the selected orders and last values. With hops, they go round the ring.
+// copies yields the records of the selected last values. With hops, they go round the ring.
 func (f *Fleet) copies(hops int, selected func(name string, stamp int64) bool) iter.Seq[[]byte] {
 	wrap := func(record []byte) []byte {
 		if hops > 0 {
@@ -58,12 +47,6 @@ func (f *Fleet) copies(hops int, selected func(name string, stamp int64) bool) i
 		return record
 	}
 	return func(yield func([]byte) bool) {
-		since := time.Now().Add(-recentFor).UnixMicro()
-		for _, e := range f.router.Revocations.Select(func(e *revocation.Entry) bool { return max(e.Stamp, e.Until) > since }) {
-			if selected(e.User, e.Stamp) && !yield(wrap(orderRecord(e))) {
-				return
-			}
-		}
 		for _, v := range f.router.Retained.All() {
 			if selected(v.Group, v.Stamp) && !yield(wrap(v.Append(handover.Enc{kindRetained}))) {
 				return
@@ -88,7 +71,7 @@ func (p *peer) sendCopies(round uint64, records iter.Seq[[]byte]) bool {
 	return true
 }
 
-// share sends a node this node's share of the orders and last values, in the background. The fleet's lock is held.
+// share sends a node this node's share of the last values, in the background. The fleet's lock is held.
 func (p *peer) share() {
 	if since, failed := p.f.repairs.outages[p.node]; failed {
 		delete(p.f.repairs.outages, p.node)
@@ -151,27 +134,15 @@ func (f *Fleet) nextInRing() *peer {
 	return peers[max(0, slices.IndexFunc(peers, func(p *peer) bool { return p.node > f.Node }))]
 }
 
-// SendOrder is described at broker.Fleet.
-func (f *Fleet) SendOrder(e revocation.Entry, nodes []string) {
-	for _, p := range *f.peers.Load() {
-		if slices.Contains(nodes, p.node) {
-			p.put(orderRecord(e), true)
-		}
-	}
-}
-
-// onCopy handles the three kinds of records.
+// onCopy handles both kinds of records.
 func (f *Fleet) onCopy(record []byte) {
 	hops := 0
 	if record[0] == kindRing && len(record) > 3 {
 		hops, record = int(binary.LittleEndian.Uint16(record[1:])), record[3:]
 	}
 	changed := false
-	switch record[0] {
-	case kindRetained:
+	if record[0] == kindRetained {
 		changed, _ = f.router.Retained.Merge(record[1:]) // other nodes send the value too
-	case kindOrder:
-		changed = f.adopt(record[1:])
 	}
 	if !changed || hops == 0 {
 		return
@@ -179,11 +150,6 @@ func (f *Fleet) onCopy(record []byte) {
 	if next := f.nextInRing(); next != nil {
 		next.put(ringRecord(hops-1, record), false)
 	}
-}
-
-func (f *Fleet) adopt(text []byte) (changed bool) {
-	var o revocation.Order
-	return json.Unmarshal(text, &o) == nil && f.router.Revocations.AdoptOrder(o)
 }
 
 // sends reports whether this node is among the first senders of a name's record by rendezvous hashing. A node that

@@ -94,6 +94,14 @@ func (m *Meter) Now() uint64 { return m.Stamp(m.clock()) }
 // Own reports whether a stamp was made on this node.
 func (m *Meter) Own(stamp uint64) bool { return m != nil && stamp>>timeBits == m.id }
 
+// Origin returns the node that has made a stamp, or "" if that is not known.
+func (m *Meter) Origin(stamp uint64) string {
+	if c := (*m.byID.Load())[stamp>>timeBits]; c != nil {
+		return c.node
+	}
+	return ""
+}
+
 // age returns 0 and no node for a stamp from a clock whose offset is not known.
 func (m *Meter) age(stamp uint64, now int64) (age time.Duration, node string) {
 	c := (*m.byID.Load())[stamp>>timeBits]

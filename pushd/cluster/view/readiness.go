@@ -80,15 +80,20 @@ func (v *View) isVouchedFor() bool {
 // CutOff reports whether the nodes that have fallen silent are a majority of the fleet. Unlike CheckIsolation, it does
 // not wait, so it can also be true for a node that has survived a power failure of the others.
 func (v *View) CutOff() bool {
-	responding, silent := 1, 0
+	responding, silent := v.Running()
+	return len(silent) > 1+len(responding)
+}
+
+// Running returns the members that may be running, by whether they respond in time.
+func (v *View) Running() (responding, silent []string) {
 	for _, m := range v.members {
 		switch n := v.nodes[m.name]; {
 		case m.left || n != nil && n.refused:
 		case m.Unresponsive():
-			silent++
+			silent = append(silent, m.name)
 		default:
-			responding++
+			responding = append(responding, m.name)
 		}
 	}
-	return silent > responding
+	return responding, silent
 }

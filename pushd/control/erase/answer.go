@@ -3,33 +3,33 @@ package erase
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 )
 
-// request is what one node asks of another. Release 0.8.0 responds only to one with User, which this release never sends.
+// request is what one node asks of another.
 type request struct {
-	// Users are to be forgotten. The request is repeated, with its ID, until the node has finished.
+	// Users, or the users with Prefix, are to be forgotten. The request is repeated, with its ID, until the node has finished.
 	ID      string   `json:"id,omitempty"`
 	Users   []string `json:"users,omitempty"`
+	Prefix  string   `json:"prefix,omitempty"`
 	Deleted bool     `json:"deleted,omitempty"` // the store no longer has their follows
 
 	Record [][]byte `json:"record,omitempty"` // entries, as lines, to put on disk
 	// Wiped asks for the state of the replica. The node has finished once it has wiped the deletions up to that time.
 	Wiped *int64 `json:"wiped,omitempty"`
-
-	// Release 0.8.0 sends these in place of Users and Wiped.
-	User    []byte            `json:"user,omitempty"`
-	Entries map[string]uint64 `json:"entries,omitempty"` // in the log of erasures, by shard
 }
 
 // response says how far a node is.
 type response struct {
 	Done    bool   `json:"erased"`
-	Node    string `json:"erasing_node"` // a node that does not know the question leaves it out
-	Now     int64  `json:"now"`          // its clock, in µs since 1970
+	Node    string `json:"erasing_node"`     // a node that does not know the question leaves it out
+	Now     int64  `json:"now"`              // its clock, in µs since 1970
+	Format  int32  `json:"format,omitempty"` // see revocation.Format
 	Replica bool   `json:"replica,omitempty"`
 	// These describe the replica, if the request is about it.
 	Wiped     int64    `json:"wiped,omitempty"` // see engine.Wipe.Upto
@@ -48,7 +48,7 @@ func (e *Eraser) Answer(question string) []byte {
 }
 
 func (e *Eraser) respond(q *request) *response {
-	r := &response{Done: true, Node: e.Node, Now: time.Now().UnixMicro()}
+	r := &response{Done: true, Node: e.Node, Now: time.Now().UnixMicro(), Format: revocation.Format}
 	for _, line := range q.Record {
 		entry, ok := revocation.ParseLine(line)
 		if r.Done = r.Done && ok; ok {
@@ -58,10 +58,10 @@ func (e *Eraser) respond(q *request) *response {
 	if len(q.Record) > 0 && e.Record.Sync() != nil {
 		r.Done = false
 	}
-	if len(q.Users) > 0 || len(q.User) > 0 {
+	if len(q.Users) > 0 || q.Prefix != "" {
 		r.Done, r.Replica = e.hasForgotten(q), e.Replica().Path("") != "" || e.OwnsReplica()
 	}
-	if q.Wiped != nil || len(q.User) > 0 {
+	if q.Wiped != nil {
 		e.describeReplica(q, r)
 	}
 	return r
@@ -82,17 +82,11 @@ func (e *Eraser) hasForgotten(q *request) bool {
 func (e *Eraser) forget(q request) {
 	ctx, cancel := context.WithTimeout(context.Background(), waitMax)
 	defer cancel()
-	if len(q.User) > 0 {
-		q.Users = []string{string(q.User)}
-	}
-	err := e.Forget(ctx, q.Users)
-	if len(q.User) > 0 {
-		_ = e.Record.Give(new(revocation.Erasure(q.Users[0])), 0) // a full record is reported as a problem
-	}
+	users, err := e.Forget(ctx, deletion.Users{Names: slices.Sorted(slices.Values(q.Users)), Prefix: q.Prefix})
 	cancel() // a store that is not open holds nothing in memory
 	for _, shard := range e.Shards() {
 		if b := e.Inbox(ctx, shard); b != nil {
-			for _, user := range q.Users {
+			for _, user := range users {
 				b.Forget(user, q.Deleted)
 			}
 		}

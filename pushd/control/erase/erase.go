@@ -13,6 +13,7 @@ import (
 	"encoding/json"
 	"log/slog"
 	"maps"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -21,6 +22,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/broker/jobs"
 	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 	"github.com/pushfleet/pushfleet/pushd/store/engine"
 	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 	"github.com/pushfleet/pushfleet/pushd/store/maintenance"
@@ -50,6 +52,7 @@ var recipients = maintenance.Recipients{
 		}
 		return jobs.Without(key, record, erased)
 	},
+	IsPayload: jobs.IsMessage,
 }
 
 // Config is what New needs.
@@ -73,15 +76,20 @@ type Config struct {
 	Ask   func(ctx context.Context, node, question string) []byte
 	// Stopped returns the hosts that are down and expected back. They are reported, but not asked.
 	Stopped func() []string
-	// Forget closes the connections of users on this node, and drops the users from its memory.
-	Forget func(ctx context.Context, users []string) error
+	// Forget closes the connections of users on this node, and drops the users from its memory. It returns their names.
+	Forget func(context.Context, deletion.Users) ([]string, error)
+	// SendOrders is broker.Broker.SendOrders.
+	SendOrders func(entries []revocation.Entry, unanswered []string)
+	// EndDeletedJobs is jobs.Jobs.EndDeleted. It is nil on a node that can have no store.
+	EndDeletedJobs func(context.Context) error
 }
 
 // Eraser is one node's part. Its methods may be called from any goroutine.
 type Eraser struct {
 	Config
-	wake  chan struct{}
-	slots chan struct{} // one for each running erasure
+	wake     chan struct{}
+	sweepNow chan struct{}
+	slots    chan struct{} // one for each running erasure
 
 	mu       sync.Mutex
 	forgets  map[string]bool // by request ID: true once finished
@@ -91,19 +99,24 @@ type Eraser struct {
 
 // New returns an Eraser. Every node must also call RunSweeps, and a node with a replica RunReplica.
 func New(c Config) *Eraser {
-	return &Eraser{Config: c, wake: make(chan struct{}, 1), slots: make(chan struct{}, erasuresMax), forgets: map[string]bool{}}
+	return &Eraser{Config: c, wake: make(chan struct{}, 1), sweepNow: make(chan struct{}, 1), slots: make(chan struct{}, erasuresMax), forgets: map[string]bool{}}
 }
 
-// Erase makes all data of some users unreadable. An error is revocation.ErrFull, revocation.ErrDisk or the store's, and the call
-// can then be repeated.
-func (e *Eraser) Erase(ctx context.Context, users []string) (result pushdapi.Erased, err error) {
+// Erase makes all data of some users unreadable. An error is revocation.ErrFull, revocation.ErrDisk, a *pushdapi.Error
+// or the store's, and the call can then be repeated. The result does not count the messages of a prefix.
+func (e *Eraser) Erase(ctx context.Context, who deletion.Users) (result pushdapi.Erased, err error) {
 	select {
 	case e.slots <- struct{}{}:
 		defer func() { <-e.slots }()
 	case <-ctx.Done():
 		return result, ctx.Err()
 	}
-	users = slices.Compact(slices.Sorted(slices.Values(users)))
+	users := slices.Compact(slices.Sorted(slices.Values(who.Names)))
+	who.Names = users
+	entries := erasuresOf(who)
+	if err := e.checkFormat(ctx, entries[0]); err != nil {
+		return result, err
+	}
 	shards, err := e.openShards(ctx)
 	if err != nil {
 		return result, err
@@ -117,19 +130,19 @@ func (e *Eraser) Erase(ctx context.Context, users []string) (result pushdapi.Era
 	}
 	// The connections end first, or they would acknowledge messages after the deletion.
 	nodes := append(e.Peers(), e.Node)
-	responses := e.askAll(ctx, nodes, request{Users: users}, nil)
-	unanswered, err := e.record(ctx, erasuresOf(users))
+	responses := e.askAll(ctx, nodes, request{Users: users, Prefix: who.Prefix}, nil)
+	unanswered, err := e.record(ctx, entries)
 	if err != nil {
 		return result, err
 	}
 	for _, b := range shards { // a move leaves a copy behind, and jobs are in the main shard
-		follows, err := b.Maintenance.Erase(ctx, users, recipients)
+		follows, err := b.Maintenance.Erase(ctx, who, recipients)
 		if err != nil {
 			return result, err
 		}
 		result.Follows += follows
 	}
-	responses = e.askAll(ctx, nodes, request{Users: users, Deleted: true}, responses)
+	responses = e.askAll(ctx, nodes, request{Users: users, Prefix: who.Prefix, Deleted: true}, responses)
 	for _, node := range slices.Concat(unanswered, e.Stopped()) {
 		responses[node] = nil
 	}
@@ -141,22 +154,52 @@ func (e *Eraser) Erase(ctx context.Context, users []string) (result pushdapi.Era
 			result.Complete, result.UnansweredNodes = false, append(result.UnansweredNodes, node)
 		}
 	}
-	e.Log.Info("erased users", "users", len(users), "messages", result.Messages, "complete", result.Complete)
+	if e.External { // it counts the messages that the users have sent against its limits
+		select {
+		case e.sweepNow <- struct{}{}:
+		default:
+		}
+	}
+	e.Log.Info("erased users", "users", len(users), "prefix", who.Prefix, "messages", result.Messages, "complete", result.Complete)
 	return result, nil
 }
 
-func erasuresOf(users []string) []revocation.Entry {
-	entries := make([]revocation.Entry, len(users))
-	for i, user := range users {
-		entries[i] = revocation.Erasure(user)
+func erasuresOf(who deletion.Users) (entries []revocation.Entry) {
+	if who.Prefix != "" {
+		return append(entries, revocation.ErasureOfPrefix(who.Prefix))
+	}
+	for _, user := range who.Names {
+		entries = append(entries, revocation.Erasure(user))
 	}
 	return entries
 }
 
+// checkFormat refuses an entry that a running node would ignore.
+func (e *Eraser) checkFormat(ctx context.Context, entry revocation.Entry) error {
+	if entry.Format() == 1 {
+		return nil
+	}
+	for node, r := range e.askOnce(ctx, e.Peers(), request{}) {
+		if r != nil && r.Format < entry.Format() {
+			return &pushdapi.Error{Status: http.StatusConflict, Code: "too_old", Message: "node " + node + " runs a release that cannot erase a prefix: upgrade all nodes first"}
+		}
+	}
+	return nil
+}
+
 // Delete makes the messages that an entry describes unreadable. It returns the nodes that have not confirmed that.
-// The error is revocation.ErrFull or revocation.ErrDisk.
+// The error is revocation.ErrFull, revocation.ErrDisk or the store's.
 func (e *Eraser) Delete(ctx context.Context, entry revocation.Entry) (unanswered []string, err error) {
-	return e.record(ctx, []revocation.Entry{entry})
+	unanswered, err = e.record(ctx, []revocation.Entry{entry})
+	group, single := entry.DeletesOne()
+	if err != nil || !e.External || !single {
+		return unanswered, err
+	}
+	shards, err := e.openShards(ctx)
+	for i := 0; err == nil && i < len(shards); i++ {
+		err = shards[i].Maintenance.Thin(ctx, group, entry.User, e.note)
+	}
+	return unanswered, err
 }
 
 func (e *Eraser) openShards(ctx context.Context) (shards []*inbox.Inbox, err error) {

@@ -105,10 +105,10 @@ func (e *Eraser) deleteObsolete(ctx context.Context, replica *engine.Replica) {
 // describeReplica adds the state of the disk to a response, and has the node look for work that it owes.
 func (e *Eraser) describeReplica(q *request, r *response) {
 	replica := e.Replica()
-	entry, open := replica.Wiped()
+	_, open := replica.Wiped()
 	_, r.Wiped = replica.Swept()
 	r.Replica = open || e.OwnsReplica() // it may be closed for an upgrade or a recovery, and is wiped once it has opened
-	owed := r.Replica && (entry < q.Entries[e.Shard] || q.Wiped != nil && r.Wiped < *q.Wiped)
+	owed := r.Replica && r.Wiped < *q.Wiped
 	if owed {
 		select {
 		case e.wake <- struct{}{}:
@@ -119,7 +119,7 @@ func (e *Eraser) describeReplica(q *request, r *response) {
 	if r.OldCopies, err = e.oldCopies(replica); err != nil {
 		r.Done, r.Error = false, "cannot look for old copies of the store: "+err.Error()
 	}
-	if q.Wiped != nil && *q.Wiped > 0 && !owed {
+	if *q.Wiped > 0 && !owed {
 		if err := e.Record.Compact(); err != nil { // its file may still name erased users
 			r.Done, r.Error = false, err.Error()
 		}

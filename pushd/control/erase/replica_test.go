@@ -2,16 +2,15 @@ package erase
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-	"testing/synctest"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 	"github.com/pushfleet/pushfleet/pushd/store/engine"
 	"github.com/pushfleet/pushfleet/pushd/store/natsformat"
 )
@@ -59,19 +58,13 @@ func newWithoutReplica(t *testing.T, cfg Config, ownsReplica bool) *Eraser {
 	cfg.Replica = func() *engine.Replica { return nil }
 	cfg.Shards = func() []string { return nil }
 	cfg.OwnsReplica = func() bool { return ownsReplica }
-	cfg.Forget = func(context.Context, []string) error { return nil }
 	return New(cfg)
 }
 
-func TestErasureByTheLastReleaseIsRecorded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const question = Question + `{"id":"1","user":"YW5u","deleted":true,"entries":{"":7}}`
-		e := newWithoutReplica(t, Config{}, false)
-		e.Answer(question)
-		synctest.Wait()
-		var r response
-		if err := json.Unmarshal(e.Answer(question), &r); err != nil || !r.Done || e.Record.ErasedAt("ann") == 0 {
-			t.Errorf("%+v, %v", r, err)
-		}
-	})
+func TestPrefixIsNotErasedWhileANodeWouldIgnoreThat(t *testing.T) {
+	lastRelease := func(context.Context, string, string) []byte { return []byte(`{"erased":true,"erasing_node":"b"}`) }
+	e := newWithoutReplica(t, Config{Peers: func() []string { return []string{"b"} }, Ask: lastRelease}, false)
+	if _, err := e.Erase(t.Context(), deletion.Users{Prefix: "acme:"}); err == nil || !strings.Contains(err.Error(), "node b") || e.Record.Any() {
+		t.Errorf("got %v", err)
+	}
 }

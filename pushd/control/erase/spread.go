@@ -2,7 +2,6 @@ package erase
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -18,7 +17,7 @@ const (
 	entriesPerRequest = 500
 )
 
-// record puts deletions into the record of all nodes, and returns the nodes that have not confirmed them.
+// record puts all of some deletions into the record of all nodes, or none, and returns the nodes that have not confirmed them.
 //
 // A deletion covers the messages up to its stamp, but any node's clock may have dated a message. So the stamp is the
 // time of the fastest clock, and record returns only when the slowest clock has passed it.
@@ -27,14 +26,14 @@ func (e *Eraser) record(ctx context.Context, entries []revocation.Entry) (unansw
 	fastest, lag := e.readClocks(ctx, peers)
 	for i := range entries {
 		entries[i].Stamp = max(fastest.UnixMicro(), e.Record.Known(entries[i]).Stamp+1)
-		if err = e.Record.Give(&entries[i], 0); err != nil {
-			entries = entries[:i]
-			break
-		}
 	}
-	unanswered, diskErr := e.spread(context.WithoutCancel(ctx), peers, entries)
+	if err := e.Record.GiveAll(entries, 0); err != nil {
+		return nil, err
+	}
+	unanswered, err = e.spread(context.WithoutCancel(ctx), peers, entries)
+	e.SendOrders(entries, unanswered)
 	time.Sleep(time.Until(fastest.Add(lag + time.Millisecond)))
-	return unanswered, errors.Join(err, diskErr)
+	return unanswered, err
 }
 
 // readClocks returns the latest time that any clock has shown, and by how much at most a clock is behind this node's.

@@ -27,6 +27,7 @@ func TestDeletionDividesMessagesAtTheCallWhateverTheClocks(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			leader := New(Config{Node: "leader", Record: newRecord(t)})
 			e := New(Config{Node: "a", Record: newRecord(t), Peers: func() []string { return []string{"leader", "down"} },
+				SendOrders: func([]revocation.Entry, []string) {},
 				Ask: func(_ context.Context, node, question string) []byte {
 					var r response
 					if node != "leader" || json.Unmarshal(leader.Answer(question), &r) != nil {

@@ -30,9 +30,11 @@ func (e *Eraser) RunSweeps(stop <-chan struct{}) {
 		select {
 		case <-stop:
 			return
+		case <-e.sweepNow:
+			_ = e.sweepAll(ctx) // the regular sweep follows
 		case <-pulse.After(lookEvery):
+			e.sweepDue(ctx, time.Now())
 		}
-		e.sweepDue(ctx, time.Now())
 	}
 }
 
@@ -69,7 +71,13 @@ func (e *Eraser) sweepIfDue(ctx context.Context, b *inbox.Inbox, now time.Time) 
 
 func (e *Eraser) sweep(ctx context.Context, b *inbox.Inbox) error {
 	began := time.Now()
-	err := b.Maintenance.Sweep(ctx, recipients, e.note)
+	var err error
+	if e.EndDeletedJobs != nil {
+		err = e.EndDeletedJobs(ctx)
+	}
+	if err == nil {
+		err = b.Maintenance.Sweep(ctx, recipients, e.note)
+	}
 	if err == nil {
 		e.Log.Info("removed the deleted messages from the store", "took", time.Since(began).Round(time.Millisecond))
 	} else if ctx.Err() == nil {
@@ -78,14 +86,18 @@ func (e *Eraser) sweep(ctx context.Context, b *inbox.Inbox) error {
 	return err
 }
 
-// Wipe sweeps all shards now, and waits for the replicas. An error is the store's.
-func (e *Eraser) Wipe(ctx context.Context) (pushdapi.Wiped, error) {
-	latest := e.Record.Latest()
+func (e *Eraser) sweepAll(ctx context.Context) error {
 	shards, err := e.openShards(ctx)
 	for i := 0; err == nil && i < len(shards); i++ {
 		err = e.sweep(ctx, shards[i])
 	}
-	if err != nil {
+	return err
+}
+
+// Wipe sweeps all shards now, and waits for the replicas. An error is the store's.
+func (e *Eraser) Wipe(ctx context.Context) (pushdapi.Wiped, error) {
+	latest := e.Record.Latest()
+	if err := e.sweepAll(ctx); err != nil {
 		return pushdapi.Wiped{}, err
 	}
 	return e.describeWipe(ctx, latest, e.askAll(ctx, append(e.Peers(), e.Node), request{Wiped: &latest}, nil))

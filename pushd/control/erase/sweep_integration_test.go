@@ -10,6 +10,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 	"github.com/pushfleet/pushfleet/pushd/store/inbox"
 	"github.com/pushfleet/pushfleet/pushd/store/inboxtest"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
@@ -39,7 +40,7 @@ func TestSweepsComeByThemselvesAndFinishAnInterruptedErasure(t *testing.T) {
 	}
 	late := revocation.DeletionOfAll(false, "bob")
 	late.Stamp = time.Now().UnixMicro()
-	if _, err := e.record(t.Context(), erasuresOf([]string{"ann"})); err != nil { // the erasing node crashes here
+	if _, err := e.record(t.Context(), erasuresOf(deletion.Users{Names: []string{"ann"}})); err != nil { // the erasing node crashes here
 		t.Fatal(err)
 	}
 	f(time.Minute, "ann", 1)

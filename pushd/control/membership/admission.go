@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
@@ -118,6 +119,16 @@ func (m *Member) CutOffGateway() bool {
 	others, _ := m.peers.Others()
 	p := m.Problem()
 	return others.OnGateway && p != nil && p.NotReady
+}
+
+// IsGateway reports whether the node is a gateway of hosts, or has joined a fleet and has yet to learn its role.
+func (m *Member) IsGateway() bool {
+	if m.peers == nil {
+		return false
+	}
+	others, _ := m.peers.Others()
+	hasHost := slices.ContainsFunc(others.List, func(p keeperapi.Peer) bool { return !p.Gateway })
+	return others.OnGateway && hasHost || m.c.Node.Keeper.IdentityDir != "" && m.awaitsList(others)
 }
 
 // Isolated reports whether the node's clients miss the messages of the other nodes.

@@ -49,6 +49,11 @@ type activeLog struct {
 
 	entries []entry // oldest first; the last one has the index head
 	bytes   int64
+	// lastDropped is the newest message that has left entries.
+	lastDropped struct {
+		pos       Position
+		published int64
+	}
 	inClass *list.Element // see sizeClasses, whose lock guards it
 	agreed  bool          // the positions are those of the other gateways. Until then, messages carry none
 	walked  []Index       // by loop: the last message that the loop has begun to give to its members
@@ -96,6 +101,7 @@ func (l *activeLog) dropOldest() {
 	if l.base, l.entries = e.pos, l.entries[1:]; len(l.entries) == 0 {
 		l.entries = nil
 	}
+	l.lastDropped.pos, l.lastDropped.published = e.pos, l.set.Messages.Meta(e.msg).Published
 	l.account(-l.cost(e.msg))
 	l.set.Messages.Release(e.msg)
 }
@@ -214,6 +220,21 @@ func (log Log) Find(p Position) (Place, bool) {
 	defer l.unlock()
 	at, ok := l.find(p)
 	return Place{at, l.version}, ok
+}
+
+// PublishedBefore returns slab.Meta.Published of the last message before a place, or 0 if that is not known.
+func (log Log) PublishedBefore(p Place) int64 {
+	l := log.lock()
+	defer l.unlock()
+	switch {
+	case p.version != l.version || p.At < l.first() || p.At > l.head:
+		return 0
+	case p.At > l.first():
+		return l.set.Messages.Meta(l.entries[p.At-l.first()-1].msg).Published
+	case l.lastDropped.pos == l.base:
+		return l.lastDropped.published
+	}
+	return 0
 }
 
 // Start returns the place and the position of an index, or of the oldest one after it that the log

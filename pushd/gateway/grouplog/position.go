@@ -77,5 +77,5 @@ func stamp(messages *slab.Messages, meta slab.Meta, tail []byte, p Position) (sl
 
 // metaOf copies the constant part of a message's head.
 func metaOf(m *slab.Meta) slab.Meta {
-	return slab.Meta{At: m.At, Deadline: m.Deadline, Key: m.Key, Class: m.Class, Transit: m.Transit}
+	return slab.Meta{At: m.At, Published: m.Published, Deadline: m.Deadline, Key: m.Key, Class: m.Class, Transit: m.Transit}
 }

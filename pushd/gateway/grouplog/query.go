@@ -43,6 +43,7 @@ const (
 	fieldLeft // ms until the ttl ends, plus 1
 	fieldClass
 	fieldTail
+	fieldPublished
 )
 
 func (q *query) encode() []byte {
@@ -115,6 +116,7 @@ func (s *Set) encodeMessage(entry entry) (e handover.Enc) {
 		e.Uint(fieldLeft, 1+uint64(max(0, int32(meta.Deadline-now))))
 	}
 	e.Uint(fieldClass, uint64(meta.Class))
+	e.Uint(fieldPublished, uint64(meta.Published))
 	e.Bytes(fieldTail, s.Messages.Tail(entry.msg))
 	return e
 }
@@ -177,6 +179,8 @@ func (a *answer) messages(s *Set) (entries []entry, base Position) {
 				meta.Deadline = max(1, now+uint32(r.Uint-1))
 			case fieldClass:
 				meta.Class = push.Class(min(r.Uint, uint64(push.ClassCount)-1))
+			case fieldPublished:
+				meta.Published = int64(r.Uint)
 			case fieldTail:
 				tail = r.Raw
 			}

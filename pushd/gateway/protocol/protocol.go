@@ -73,8 +73,7 @@ type Command struct {
 	Event   string // publish
 	Echo    bool   // publish: the sender gets the message too
 
-	KeepFollowed bool // unbind: stay in the group if a user of the connection follows it
-	Times        bool // history: the client wants the time of each message
+	Times bool // history: the client wants the time of each message
 }
 
 // Pass allows a connection to join one group, whatever its tokens say.

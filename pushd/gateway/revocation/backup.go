@@ -16,31 +16,36 @@ func (r *Record) Len() int64 { return r.count.Load() }
 
 // Export writes all entries, one line each.
 func (r *Record) Export(w io.Writer) error {
-	var lines []byte
-	for i := range Parts {
-		lines = lines[:0]
-		for _, e := range r.Part(i) {
-			lines = e.AppendLine(lines)
-		}
-		if _, err := w.Write(lines); err != nil {
-			return err
+	const pieceBytes = 256 << 10
+	var piece []byte
+	for i := range r.parts {
+		for next := packed(""); ; {
+			piece, next = r.parts[i].appendLines(piece, next, pieceBytes)
+			if next == "" {
+				break
+			}
+			if _, err := w.Write(piece); err != nil {
+				return err
+			}
+			piece = piece[:0]
 		}
 	}
-	return nil
+	_, err := w.Write(piece)
+	return err
 }
 
 // Import adopts the entries of an export, and returns when they are on disk. A later entry about the same subject
 // stays in force. If a line is damaged, nothing changes.
 func (r *Record) Import(export []byte) error {
-	var entries []Entry
+	number := 0
 	for line := range bytes.Lines(export) {
-		e, ok := ParseLine(line)
-		if !ok {
-			return fmt.Errorf("%w: line %d is damaged", ErrBadExport, len(entries)+1)
+		number++
+		if _, ok := ParseLine(line); !ok {
+			return fmt.Errorf("%w: line %d is damaged", ErrBadExport, number)
 		}
-		entries = append(entries, e)
 	}
-	for _, e := range entries {
+	for line := range bytes.Lines(export) {
+		e, _ := ParseLine(line)
 		r.Adopt(e)
 	}
 	return r.Sync()

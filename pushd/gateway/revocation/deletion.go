@@ -78,11 +78,21 @@ func (e *Entry) isOfUsersMessages() bool {
 	return strings.HasPrefix(e.Subject, deletionPrefix+userScope) || strings.HasPrefix(e.Subject, notePrefix+userScope)
 }
 
+// DeletesOne reports whether the entry deletes a single message, and whether Entry.User is a group.
+func (e Entry) DeletesOne() (group, single bool) {
+	group = !e.isOfUsersMessages()
+	return group, e.Kind() == KindDeletion && e.Subject != prefixSubject && e.Subject != allSubject(group)
+}
+
+func (e *Entry) isOfPrefix() bool {
+	return e.Subject == prefixSubject || e.Subject == erasedPrefixSubject
+}
+
 func (e *Entry) deletes() bool { return e.Kind() == KindDeletion || e.Kind() == KindErasure }
 
 // noteDeletion updates the summaries that spare most messages a lookup. The caller holds r.mu.
 func (r *Record) noteDeletion(e *Entry) {
-	if lengths := r.prefixLengths(); e.Subject == prefixSubject && !slices.Contains(lengths, len(e.User)) {
+	if lengths := r.prefixLengths(); e.isOfPrefix() && !slices.Contains(lengths, len(e.User)) {
 		r.prefixes.Store(new(append(slices.Clone(lengths), len(e.User))))
 	}
 	if e.deletes() && e.Stamp > r.latest.Load() {
@@ -95,13 +105,6 @@ func (r *Record) prefixLengths() []int {
 		return *lengths
 	}
 	return nil
-}
-
-// withPrefix returns the entries whose subjects have a prefix.
-func withPrefix(entries []Entry, prefix string) []Entry {
-	first, _ := slices.BinarySearchFunc(entries, Entry{Subject: prefix}, compareSubjects)
-	end, _ := slices.BinarySearchFunc(entries, Entry{Subject: prefix + "\xff"}, compareSubjects)
-	return entries[first:end]
 }
 
 // Latest implements deletion.Record.
@@ -118,32 +121,27 @@ func (r *Record) Cleared(group bool, name []byte) int64 {
 	if r.Latest() == 0 {
 		return 0
 	}
-	var all, erasure Entry
-	r.read(store.Hash(name), func(entries []Entry) {
-		all, _ = search(entries, string(name), allSubject(group))
-		if !group {
-			erasure, _ = searchErasure(entries, string(name))
-		}
-	})
-	stamp := max(all.Stamp, erasure.Stamp)
-	for _, n := range r.prefixLengths() {
-		if n <= len(name) {
-			r.read(store.Hash(name[:n]), func(entries []Entry) {
-				e, _ := search(entries, string(name[:n]), prefixSubject)
-				stamp = max(stamp, e.Stamp)
-			})
-		}
+	all, _ := r.find(store.Hash(name), string(name), allSubject(group))
+	upto := max(all.Stamp, r.latestOfPrefixes(string(name), prefixSubject).Stamp) / 1000
+	if !group {
+		upto = max(upto, r.ErasedAt(string(name)))
 	}
-	return stamp / 1000
+	return upto
 }
 
 // Hides implements deletion.Record.
-func (r *Record) Hides(m *store.Message) bool {
+func (r *Record) Hides(m *store.Message) bool { return r.DeletedAt(m) != 0 }
+
+// DeletedAt implements deletion.Record.
+func (r *Record) DeletedAt(m *store.Message) int64 {
 	if !r.mayHide(m.Time) {
-		return false
+		return 0
 	}
 	f := deletion.FieldsOf(m.Data)
-	return f.Data != nil && r.hides(m.Group, m.To, &f, m.Time)
+	if f.Data == nil {
+		return 0
+	}
+	return r.deletedAt(m.Group, m.To, &f, m.Time)
 }
 
 // HidesTail is Hides for the tail of a frame that was published at a time, in ms since 1970.
@@ -153,45 +151,61 @@ func (r *Record) HidesTail(tail []byte, at int64) bool {
 	}
 	f := deletion.FieldsOf(tail)
 	if len(f.Group) > 0 {
-		return r.hides(true, f.Group, &f, at)
+		return r.deletedAt(true, f.Group, &f, at) != 0
 	}
-	return len(f.User) > 0 && r.hides(false, f.User, &f, at)
+	if len(f.User) > 0 {
+		return r.deletedAt(false, f.User, &f, at) != 0
+	}
+	return max(1, at) <= r.senderErasedAt(&f) // a broadcast
+}
+
+// HidesFields is Hides for a message to a user that is not encoded.
+func (r *Record) HidesFields(user string, f deletion.Fields, at int64) bool {
+	return r.mayHide(at) && r.deletedAt(false, []byte(user), &f, at) != 0
 }
 
 func (r *Record) mayHide(at int64) bool { return max(1, at) <= r.Latest()/1000 }
 
-func (r *Record) hides(group bool, name []byte, f *deletion.Fields, at int64) (hidden bool) {
-	covered := func(upto int64) bool { return max(1, at) <= upto }
-	if covered(r.Cleared(group, name)) || group && len(f.From) > 0 && covered(r.ErasedAt(string(f.From))) {
-		return true
-	}
-	r.read(store.Hash(name), func(entries []Entry) {
-		if len(f.ID) > 0 {
-			e, _ := search(entries, string(name), idSubject(group, string(f.ID)))
-			hidden = covered(e.Stamp / 1000)
-			return
+// deletedAt returns the time of the first deletion that covers a message from the time at, or 0.
+func (r *Record) deletedAt(group bool, name []byte, f *deletion.Fields, at int64) (first int64) {
+	consider := func(upto int64) {
+		if max(1, at) <= upto && (first == 0 || upto < first) {
+			first = upto
 		}
-		prefix := contentPrefix(group, f.Data)
-		hidden = slices.ContainsFunc(withPrefix(entries, prefix), func(e Entry) bool {
-			sameTime := f.Retained || at == 0 || e.Subject[len(prefix):] == strconv.FormatInt(at, 10) // a last value has a time of its own
-			return e.User == string(name) && sameTime && covered(e.Stamp/1000)
-		})
-	})
-	return hidden
+	}
+	consider(r.Cleared(group, name))
+	consider(r.senderErasedAt(f))
+	if len(f.ID) > 0 {
+		e, _ := r.find(store.Hash(name), string(name), idSubject(group, string(f.ID)))
+		consider(e.Stamp / 1000)
+		return first
+	}
+	prefix := contentPrefix(group, f.Data)
+	for e := range r.withPrefix(store.Hash(name), prefix) {
+		sameTime := f.Retained || at == 0 || e.Subject[len(prefix):] == strconv.FormatInt(at, 10) // a last value has a time of its own
+		if e.User == string(name) && sameTime {
+			consider(e.Stamp / 1000)
+		}
+	}
+	return first
+}
+
+func (r *Record) senderErasedAt(f *deletion.Fields) int64 {
+	if len(f.From) == 0 {
+		return 0
+	}
+	return r.ErasedAt(string(f.From))
 }
 
 // Displaced implements deletion.Record. A later deletion of all messages of the name voids the note.
 func (r *Record) Displaced(group bool, name []byte) (upto uint64) {
 	var latest Entry
-	r.read(store.Hash(name), func(entries []Entry) {
-		for _, e := range slices.Backward(withPrefix(entries, displacedPrefix(group))) {
-			if e.User == string(name) {
-				latest = e
-				return
-			}
+	for e := range r.withPrefix(store.Hash(name), displacedPrefix(group)) {
+		if e.User == string(name) {
+			latest = e
 		}
-	})
-	if latest.Stamp/1000 > r.Cleared(group, name) {
+	}
+	if latest.Stamp != 0 && latest.Stamp/1000 > r.Cleared(group, name) {
 		upto, _ = strconv.ParseUint(latest.Subject[len(displacedPrefix(group)):], 16, 64)
 	}
 	return upto
@@ -199,17 +213,12 @@ func (r *Record) Displaced(group bool, name []byte) (upto uint64) {
 
 // Front implements deletion.Record.
 func (r *Record) Front(first uint64) uint64 {
-	front := first
-	r.read(bucketOf(""), func(entries []Entry) {
-		notes := withPrefix(entries, frontPrefix)
-		i, _ := slices.BinarySearchFunc(notes, Entry{Subject: fmt.Sprintf("%s%016x", frontPrefix, first)}, compareSubjects)
-		if i < len(notes) {
-			if from, err := strconv.ParseUint(notes[i].Subject[min(len(frontPrefix)+16, len(notes[i].Subject)):], 16, 64); err == nil {
-				front = min(first, from)
-			}
+	for note := range r.from(bucketOf(""), fmt.Sprintf("%s%016x", frontPrefix, first), frontPrefix) {
+		if from, err := strconv.ParseUint(note.Subject[min(len(frontPrefix)+16, len(note.Subject)):], 16, 64); err == nil {
+			return min(first, from)
 		}
-	})
-	return front
+	}
+	return first
 }
 
 // Digest implements deletion.Record.
@@ -230,9 +239,12 @@ func (r *Record) Targets(after int64) deletion.Targets {
 		name, group := e.bucket(), !e.isOfUsersMessages()
 		id, byID := strings.CutPrefix(e.Subject, idSubject(group, ""))
 		switch {
+		case e.Subject == erasedPrefixSubject:
+			t.Users = append(t.Users, deletion.UserPrefixKey(name))
+			t.Keys = append(t.Keys, deletion.UserPrefixKey(name), deletion.SenderPrefixKey(name))
 		case e.Kind() == KindErasure:
 			t.Users = append(t.Users, deletion.NameKey(false, name))
-			t.Keys = append(t.Keys, deletion.NameKey(false, name), deletion.SenderKey(name))
+			t.Keys = append(t.Keys, deletion.NameKey(false, name), deletion.SenderKey(true, name), deletion.SenderKey(false, name))
 		case e.Subject == prefixSubject:
 			t.Keys = append(t.Keys, deletion.PrefixKey(name))
 		case e.Subject == allSubject(group):

@@ -16,7 +16,7 @@ func TestDeletionsHideOnlyTheirEarlierMessages(t *testing.T) {
 		message := func(group bool, to, fields string) *store.Message {
 			return &store.Message{Group: group, To: []byte(to), Time: then, Data: []byte(fields + `"data":{"id":"m","from":"ann"}}`)}
 		}
-		for _, e := range []Entry{DeletionOfID(true, "room", "m"), DeletionOfAll(true, "old"), DeletionOfAll(false, "bob"), DeletionOfPrefix("acme:"), Erasure("ann")} {
+		for _, e := range []Entry{DeletionOfID(true, "room", "m"), DeletionOfAll(true, "old"), DeletionOfAll(false, "bob"), DeletionOfPrefix("acme:"), Erasure("ann"), ErasureOfPrefix("gone:")} {
 			give(t, r, e, 0)
 		}
 		targets := r.Targets(0)
@@ -45,7 +45,11 @@ func TestDeletionsHideOnlyTheirEarlierMessages(t *testing.T) {
 		f(message(false, "ann", ``), true)
 		f(message(true, "ann", ``), false)
 		f(message(true, "room", `"event":"said","from":"ann",`), true)
-		f(message(false, "cy", `"from":"ann",`), false)
+		f(message(false, "cy", `"from":"ann",`), true)
+		f(message(false, "gone:ann", ``), true)
+		f(message(true, "gone:room", ``), false)
+		f(message(true, "room", `"from":"gone:ann",`), true)
+		f(message(false, "cy", `"from":"gone:ann",`), true)
 
 		nameless, earlier := message(true, "room", ``), message(true, "room", ``)
 		earlier.Time--

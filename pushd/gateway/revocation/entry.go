@@ -23,8 +23,7 @@ var (
 // Entry is the latest thing that a back end has said about one subject of one user. All times are in µs since 1970.
 type Entry struct {
 	User string
-	// Subject is a group, or "" for a ban. The other subjects begin with a zero byte, which no group does, so that
-	// release 0.8.0 passes them on without any effect on its clients.
+	// Subject is a group, or "" for a ban. The other subjects begin with a zero byte, which no group does.
 	Subject string
 	Effect  Effect
 	quota   uint16 // in Record.quotas; an application can be declared while the entry exists
@@ -65,7 +64,9 @@ const (
 	loginPrefix    = "\x00login "
 	tokensSubject  = "\x00tokens"
 	erasureSubject = "\x00erased"
-	unfollowPrefix = "\x00unfollow "
+	// erasedPrefixSubject is that of an erasure whose Entry.User is a prefix of names.
+	erasedPrefixSubject = erasureSubject + " prefix"
+	unfollowPrefix      = "\x00unfollow "
 )
 
 // Ban returns the entry that bans a user.
@@ -94,6 +95,11 @@ func Unfollow(user, group string) Entry {
 // except for the bans and logouts whose time has not ended.
 func Erasure(user string) Entry {
 	return Entry{User: hashedName(user), Subject: erasureSubject, Effect: Revoked}
+}
+
+// ErasureOfPrefix is Erasure for all users whose names have a prefix.
+func ErasureOfPrefix(prefix string) Entry {
+	return Entry{User: prefix, Subject: erasedPrefixSubject, Effect: Revoked}
 }
 
 // hashedName begins with the user's bucket, so that an erasure lies beside the entries that it replaces.
@@ -126,7 +132,7 @@ func (e Entry) Kind() Kind {
 		return KindLogin
 	case s == tokensSubject:
 		return KindTokens
-	case s == erasureSubject:
+	case s == erasureSubject || s == erasedPrefixSubject:
 		return KindErasure
 	case strings.HasPrefix(s, unfollowPrefix):
 		return KindUnfollow
@@ -147,7 +153,8 @@ func (e Entry) Left() time.Duration { return max(0, time.Until(time.UnixMicro(e.
 // Adds reports whether the entry makes the user's connections join a group now.
 func (e Entry) Adds() bool { return e.Effect != Revoked && e.Kind() == KindGroup && e.Lasts() }
 
-// Refuses returns why the entry does not let a token of its user log in, or nil. issued is 0 for a token without iat.
+// Refuses returns why the entry does not let a token of its user log in, or nil. issued is 0 for a token without iat,
+// which counts as older than the entry. A ban is the exception, because it would otherwise outlast its time.
 func (e Entry) Refuses(login push.Login, issued int64) error {
 	if e.Effect != Revoked {
 		return nil
@@ -158,7 +165,7 @@ func (e Entry) Refuses(login push.Login, issued int64) error {
 		return ErrBarred
 	case kind == KindLogin && login != 0 && e.Subject == Logout(e.User, login).Subject && (older || e.Lasts()):
 		return ErrLoginEnded
-	case older && (kind == KindBan || kind == KindTokens || kind == KindErasure):
+	case older && (kind == KindBan && issued != 0 || kind == KindTokens || kind == KindErasure):
 		return ErrRevoked
 	}
 	return nil
@@ -180,9 +187,4 @@ func (e *Entry) erasedBy(erasure *Entry) bool {
 		return e.Stamp <= erasure.Stamp && e.isOfUsersMessages()
 	}
 	return false
-}
-
-// compareSubjects is the order within a bucket.
-func compareSubjects(a, b Entry) int {
-	return cmp.Or(strings.Compare(a.Subject, b.Subject), strings.Compare(a.User, b.User))
 }

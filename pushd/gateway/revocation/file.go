@@ -26,11 +26,24 @@ var ErrDisk = errors.New("the change is not on this node's disk")
 
 const (
 	headerPrefix = "pushfleet revocations "
-	header       = headerPrefix + "1\n"
 
 	compactEvery = 10 * time.Minute // if entries were dropped, because the file still names their users
 	slackLines   = 10_000           // replaced entries that the file may have, beyond one for each entry
 )
+
+// Format is the highest Entry.Format.
+const Format = 2
+
+// Format returns the first version of the record in which the entry has an effect. The file has the highest version of
+// its entries, so that a release which would ignore one of them refuses to start.
+func (e Entry) Format() int32 {
+	if e.Subject == erasedPrefixSubject {
+		return 2
+	}
+	return 1
+}
+
+func headerOf(format int32) string { return fmt.Sprintf("%s%d\n", headerPrefix, format) }
 
 // file is a log of entries. During a live upgrade two processes use it, so a writer takes a lock and first reads
 // what the other process has appended.
@@ -41,6 +54,7 @@ type file struct {
 	open      *os.File // keeps the file's identity from being reused; nil while there is no file
 	read      int64    // bytes of whole lines
 	lines     int64
+	format    int32 // of the header
 	compacted time.Time
 }
 
@@ -54,6 +68,7 @@ func (r *Record) Refresh() error {
 	if err := r.readOn(); err != nil {
 		return fmt.Errorf("read the revocations in %s: %w", r.config.Path, err)
 	}
+	r.dropErasedPrefixes()
 	return nil
 }
 
@@ -106,7 +121,10 @@ func (r *Record) readOn() error {
 		switch {
 		case ok:
 			r.load(e)
-		case string(line) == header:
+		case string(line) == headerOf(1):
+			f.format = 1
+		case string(line) == headerOf(Format):
+			f.format = Format
 		case f.read == 0 && strings.HasPrefix(string(line), headerPrefix):
 			return errors.New("a later release has written the file: install that release again")
 		default:
@@ -134,6 +152,7 @@ func (r *Record) Sync() error { return r.save(false) }
 func (r *Record) Compact() error { return r.save(true) }
 
 func (r *Record) save(compact bool) error {
+	r.dropErasedPrefixes()
 	if r.config.Path == "" {
 		return nil
 	}
@@ -169,7 +188,7 @@ func (r *Record) write(entries []Entry, compact bool) error {
 	if err := r.readOn(); err != nil {
 		return err
 	}
-	if compact || f.read == 0 || f.lines > 2*r.count.Load()+slackLines {
+	if compact || f.read == 0 || f.format < r.format.Load() || f.lines > 2*r.count.Load()+slackLines {
 		return r.rewrite()
 	}
 	var text []byte
@@ -203,22 +222,24 @@ func lockBeside(path string) (*os.File, error) {
 // rewrite replaces the file with the present entries.
 func (r *Record) rewrite() error {
 	f := &r.file
-	text, lines := []byte(header), int64(1)
-	var entries []Entry
-	for i := range r.parts {
-		entries = r.parts[i].appendEntries(entries[:0], func(*Entry) bool { return true })
-		for j := range entries {
-			text = entries[j].AppendLine(text)
+	format, lines := r.format.Load(), r.Len()
+	err := durable.Write(r.config.Path, 0o600, func(w io.Writer) error {
+		if _, err := io.WriteString(w, headerOf(format)); err != nil {
+			return err
 		}
-		lines += int64(len(entries))
-	}
-	if err := durable.WriteFile(r.config.Path, text, 0o600); err != nil {
+		return r.Export(w)
+	})
+	if err != nil {
 		return err
 	}
 	if err := f.reopen(r.config.Path); err != nil {
 		return err
 	}
-	f.read, f.lines, f.compacted = int64(len(text)), lines, time.Now()
+	info, err := f.open.Stat()
+	if err != nil {
+		return err
+	}
+	f.read, f.lines, f.format, f.compacted = info.Size(), 1+lines, format, time.Now()
 	return nil
 }
 

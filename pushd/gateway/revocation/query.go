@@ -2,50 +2,77 @@ package revocation
 
 import (
 	"cmp"
-	"slices"
+	"iter"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 )
 
-// read calls f with the entries of a bucket, if it has any. They may include entries of other users.
-func (r *Record) read(bucket uint64, f func(entries []Entry)) {
+// withPrefix yields the entries of a bucket whose subjects have a prefix. They may include entries of other users. The
+// loop must not call the record.
+func (r *Record) withPrefix(bucket uint64, prefix string) iter.Seq[Entry] {
+	return r.from(bucket, prefix, prefix)
+}
+
+// from is like withPrefix, and leaves out the subjects before the first.
+func (r *Record) from(bucket uint64, first, prefix string) iter.Seq[Entry] {
+	return func(yield func(Entry) bool) {
+		if !r.Any() {
+			return
+		}
+		p := r.partOf(bucket)
+		p.mu.RLock()
+		defer p.mu.RUnlock()
+		p.ascend(string(appendPrefix(nil, bucket, first)), string(appendPrefix(nil, bucket, prefix)), yield)
+	}
+}
+
+// aboutGroups yields the removals and additions in a bucket.
+func (r *Record) aboutGroups(bucket uint64) iter.Seq[Entry] { return r.from(bucket, "\x01", "") }
+
+// has reports whether a bucket has an entry. Most have none, which saves the search for each subject.
+func (r *Record) has(bucket uint64, prefix string) bool {
+	for range r.withPrefix(bucket, prefix) {
+		return true
+	}
+	return false
+}
+
+func (r *Record) find(bucket uint64, user, subject string) (Entry, bool) {
 	if !r.Any() {
-		return
+		return Entry{}, false
 	}
 	p := r.partOf(bucket)
 	p.mu.RLock()
 	defer p.mu.RUnlock()
-	if entries := p.buckets[bucket]; len(entries) > 0 {
-		f(entries)
+	return p.find(bucket, user, subject)
+}
+
+// latestOfPrefixes returns the latest entry with a subject whose Entry.User is a prefix of a name.
+func (r *Record) latestOfPrefixes(name, subject string) (latest Entry) {
+	for _, n := range r.prefixLengths() {
+		if n > len(name) {
+			continue
+		}
+		if e, _ := r.find(bucketOf(name[:n]), name[:n], subject); e.Stamp > latest.Stamp {
+			latest = e
+		}
 	}
+	return latest
 }
 
-func search(entries []Entry, user, subject string) (Entry, bool) {
-	i, ok := slices.BinarySearchFunc(entries, Entry{User: user, Subject: subject}, compareSubjects)
-	if !ok {
-		return Entry{}, false
-	}
-	return entries[i], true
-}
-
-// searchErasure hashes the name only if the bucket has an erasure.
-func searchErasure(entries []Entry, user string) (Entry, bool) {
-	i, _ := slices.BinarySearchFunc(entries, Entry{Subject: erasureSubject}, compareSubjects)
-	if i == len(entries) || entries[i].Subject != erasureSubject {
-		return Entry{}, false
-	}
-	return search(entries, hashedName(user), erasureSubject)
-}
-
-func (r *Record) find(bucket uint64, user, subject string) (e Entry, ok bool) {
-	r.read(bucket, func(entries []Entry) { e, ok = search(entries, user, subject) })
-	return e, ok
-}
-
+// erasureOf returns the latest erasure of a user. It hashes the name only if the bucket has an erasure.
 func (r *Record) erasureOf(user string) (e Entry, ok bool) {
-	r.read(bucketOf(user), func(entries []Entry) { e, ok = searchErasure(entries, user) })
-	return e, ok
+	if r.Latest() == 0 {
+		return e, false
+	}
+	e = r.latestOfPrefixes(user, erasedPrefixSubject)
+	if bucket := bucketOf(user); r.has(bucket, erasureSubject) {
+		if own, _ := r.find(bucket, hashedName(user), erasureSubject); own.Stamp > e.Stamp {
+			e = own
+		}
+	}
+	return e, e.Stamp != 0
 }
 
 // Known returns the record's entry about the subject of another entry, or the zero Entry.
@@ -59,18 +86,16 @@ func (r *Record) Superseded(e Entry) bool { return e.Stamp < r.Known(e).Stamp }
 
 // Check returns why a token may not log a user in: ErrBarred, ErrLoginEnded or ErrRevoked. login is 0 for a token
 // without sid, and issued for a token without iat.
-func (r *Record) Check(user string, login push.Login, issued int64) (err error) {
-	r.read(bucketOf(user), func(entries []Entry) {
-		var logout Entry
+func (r *Record) Check(user string, login push.Login, issued int64) error {
+	var logout, ban, tokens Entry
+	if bucket := bucketOf(user); r.has(bucket, "") {
 		if login != 0 {
-			logout, _ = search(entries, user, Logout(user, login).Subject)
+			logout = r.Known(Logout(user, login))
 		}
-		ban, _ := search(entries, user, "")
-		tokens, _ := search(entries, user, tokensSubject)
-		erasure, _ := searchErasure(entries, user)
-		err = cmp.Or(logout.Refuses(login, issued), ban.Refuses(login, issued), tokens.Refuses(login, issued), erasure.Refuses(login, issued))
-	})
-	return err
+		ban, tokens = r.Known(Ban(user)), r.Known(Tokens(user))
+	}
+	erasure, _ := r.erasureOf(user)
+	return cmp.Or(logout.Refuses(login, issued), ban.Refuses(login, issued), tokens.Refuses(login, issued), erasure.Refuses(login, issued))
 }
 
 // BarredFor returns the remaining time of a user's ban.
@@ -93,29 +118,61 @@ func (r *Record) RightsChanged(user string) bool {
 	return e.Effect == Revoked && time.Since(time.UnixMicro(e.Stamp)) < r.TTL()
 }
 
-// Groups returns the groups to which a back end has added a user within orders.ttl.
-func (r *Record) Groups(user string) (groups []string) {
-	r.read(bucketOf(user), func(entries []Entry) {
-		for i := range entries {
-			if e := &entries[i]; e.User == user && e.Adds() {
-				groups = append(groups, e.Subject)
+// TookGroupsSince reports whether a revocation or the end of a follow may have cost a user a group since a time.
+func (r *Record) TookGroupsSince(user string, since time.Time) bool {
+	for e := range r.withPrefix(bucketOf(user), "") {
+		if e.User == user && e.Effect == Revoked && e.Kind() != KindLogin && e.Kind() < KindDeletion && e.Stamp > since.UnixMicro() {
+			return true
+		}
+	}
+	return false
+}
+
+// RightsEnded implements store.Rights. A lifted revocation does not count, because the earlier tokens do again.
+func (r *Record) RightsEnded(user, group string) int64 {
+	erasure, _ := r.erasureOf(user)
+	stamp := erasure.Stamp
+	if bucket := bucketOf(user); r.has(bucket, "") {
+		for _, subject := range [...]string{group, "", tokensSubject} {
+			if e, _ := r.find(bucket, user, subject); e.Effect == Revoked {
+				stamp = max(stamp, e.Stamp)
 			}
 		}
-	})
+	}
+	return stamp
+}
+
+// LastMoved implements store.Rights.
+func (r *Record) LastMoved(user, group string) int64 {
+	if !r.has(bucketOf(user), "") {
+		return 0
+	}
+	moved := r.Known(Unfollow(user, group)).Stamp
+	if e := r.Known(Removal(user, group)); e.Effect != Added {
+		moved = max(moved, e.Stamp)
+	}
+	return moved
+}
+
+// Groups returns the groups to which a back end has added a user within orders.ttl.
+func (r *Record) Groups(user string) (groups []string) {
+	for e := range r.aboutGroups(bucketOf(user)) {
+		if e.User == user && e.Adds() {
+			groups = append(groups, e.Subject)
+		}
+	}
 	return groups
 }
 
 // Of returns the revocations of a user that have not been lifted, including an erasure.
 func (r *Record) Of(user string) (found []Entry) {
-	r.read(bucketOf(user), func(entries []Entry) {
-		for _, e := range entries {
-			if e.User == user && e.Effect == Revoked && !isAboutData(e.Kind()) {
-				found = append(found, e)
-			}
-		}
-		if e, ok := searchErasure(entries, user); ok {
+	for e := range r.withPrefix(bucketOf(user), "") {
+		if e.User == user && e.Effect == Revoked && e.Kind() < KindErasure {
 			found = append(found, e)
 		}
-	})
+	}
+	if e, ok := r.erasureOf(user); ok {
+		found = append(found, e)
+	}
 	return found
 }

@@ -5,18 +5,50 @@ import (
 	"slices"
 )
 
-// quotaKey names the entries that share one orders.max. Logouts and deletions are routine, so they must not use up the
-// space for bans.
+// A back end makes some calls all day, such as logouts, and others when it must act at once, such as bans. So each
+// class of entries has its own quota, and the routine classes leave memory for the urgent ones.
+
+// memoryDivisor gives the record its share of the memory limit.
+const memoryDivisor = 8
+
+// class is the entries of one call.
+type class struct {
+	name    string
+	eighths int64 // of the record's memory, beyond which the class is refused
+}
+
+func classOf(e *Entry) class {
+	const routine, frequent, urgent = 4, 7, 8
+	switch kind := e.Kind(); {
+	case kind == KindBan && e.Effect == Revoked:
+		return class{"bans", urgent}
+	case kind == KindErasure:
+		return class{"erasures", urgent}
+	case kind == KindGroup && e.Effect == Revoked:
+		return class{"removals", frequent}
+	case kind == KindTokens && e.Effect == Revoked:
+		return class{"changes of rights", frequent}
+	case kind == KindLogin:
+		return class{"logouts", routine}
+	case kind == KindUnfollow:
+		return class{"ended follows", routine}
+	case kind >= KindDeletion:
+		return class{"deletions", routine}
+	}
+	return class{"additions and lifted revocations", routine}
+}
+
+// quotaKey names the entries that share one orders.max.
 type quotaKey struct {
-	app   string // "" for the names that belong to no application
-	class string
+	app string // "" for the names that belong to no application
+	class
 }
 
 func (k quotaKey) String() string {
 	if k.app == "" {
-		return k.class
+		return k.name
 	}
-	return k.class + " of " + k.app
+	return k.name + " of " + k.app
 }
 
 type quota struct {
@@ -25,18 +57,9 @@ type quota struct {
 	refused bool // an entry was refused since FullQuotas last found space
 }
 
-// isAboutData reports whether entries of a kind keep a restore from bringing something back.
-func isAboutData(k Kind) bool { return k >= KindErasure }
-
 // quotaOf returns the index of the quota of the user's application, or else of the group's application. The caller holds r.mu.
 func (r *Record) quotaOf(e *Entry) uint16 {
-	key := quotaKey{class: "bans and membership overrides"}
-	switch kind := e.Kind(); {
-	case isAboutData(kind):
-		key.class = "deletions"
-	case kind == KindLogin || kind == KindTokens:
-		key.class = "logouts"
-	}
+	key := quotaKey{class: classOf(e)}
 	if app := cmp.Or(r.config.Apps.Of(e.User), r.config.Apps.Of(e.Subject)); app != nil {
 		key.app = app.Name
 	}
@@ -48,19 +71,41 @@ func (r *Record) quotaOf(e *Entry) uint16 {
 	return uint16(i)
 }
 
-// FullQuotas describes the quotas that have refused an entry and are still nine tenths full, such as
-// "logouts of shop". An overloaded quota has a little space whenever some entries have just expired.
-func (r *Record) FullQuotas() (full []string) {
+// exceedsMemory reports whether a class is refused when the record takes some bytes.
+func (r *Record) exceedsMemory(c class, bytes int64) bool {
+	return r.config.MemoryLimit > 0 && bytes > r.config.MemoryLimit/memoryDivisor/8*c.eighths
+}
+
+// hasSpace reports whether the quotas and the memory allow further entries. The caller holds r.mu.
+func (r *Record) hasSpace(entries []Entry) bool {
+	bytes, added := r.bytes, map[uint16]int64{}
+	for i := range entries {
+		index := r.quotaOf(&entries[i])
+		added[index]++
+		bytes += entries[i].pack().cost()
+		if q := &r.quotas[index]; q.used+added[index] > r.config.Knobs.Max.Get() || r.exceedsMemory(q.key.class, bytes) {
+			q.refused = true
+			return false
+		}
+	}
+	return true
+}
+
+// FullQuotas describes the quotas that have refused an entry and are still nine tenths full, such as "logouts of shop".
+// An overloaded quota has a little space whenever some entries have just expired. byMemory is set if one of them lacks
+// memory, rather than having reached orders.max.
+func (r *Record) FullQuotas() (full []string, byMemory bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	limit := r.config.Knobs.Max.Get()
 	for i := range r.quotas {
 		q := &r.quotas[i]
-		q.refused = q.refused && q.used >= limit-limit/10
+		lacksMemory := r.exceedsMemory(q.key.class, r.bytes+r.bytes/9)
+		q.refused = q.refused && (q.used >= limit-limit/10 || lacksMemory)
 		if q.refused {
-			full = append(full, q.key.String())
+			full, byMemory = append(full, q.key.String()), byMemory || lacksMemory
 		}
 	}
 	slices.Sort(full)
-	return full
+	return full, byMemory
 }

@@ -1,43 +1,47 @@
 package revocation
 
-import "time"
+import (
+	"sync"
+	"time"
+)
 
-// removal identifies one entry about a group.
-type removal struct {
-	user, group string
-	stamp       int64
+// readmissions remembers when this node first saw a user in a group after a revocation. It has a fixed size. Forgetting
+// a readmission makes it seem later, which costs a gap and reveals nothing.
+type readmissions struct {
+	mu    sync.Mutex
+	slots []readmission
 }
 
-// Readmitted must be called when a user is in a group. If the user has been removed from it or erased before, it returns
-// the time since which this node knows that they are back. Otherwise it returns the zero time.
-func (r *Record) Readmitted(user, group string) time.Time {
-	since := r.backInGroup(user, group)
-	if e, erased := r.erasureOf(user); erased && group != "" && e.Stamp > since.UnixMicro() {
-		return time.UnixMicro(e.Stamp)
-	}
-	return since
+type readmission struct {
+	key uint64
+	at  int64
 }
 
-func (r *Record) backInGroup(user, group string) time.Time {
-	bucket := bucketOf(user)
-	e, known := r.find(bucket, user, group)
-	switch {
-	case !known || e.Kind() != KindGroup || e.Effect == Added:
-		return time.Time{}
-	case e.Effect == Lifted:
-		return time.UnixMicro(e.Stamp)
+const readmissionSlots = 1 << 16 // 1 MiB
+
+// Absence is a time in which a user may have had no right to a group. Its ends are in µs since 1970.
+type Absence struct{ From, To int64 }
+
+// Readmitted must be called when a user has shown their right to a group. It returns their latest absence as this node
+// knows it, or the zero value.
+func (r *Record) Readmitted(user, group string) Absence {
+	ended := max(r.RightsEnded(user, group), r.Known(Unfollow(user, group)).Stamp)
+	if e := r.Known(Removal(user, group)); e.Effect == Lifted && e.Stamp > ended {
+		return Absence{e.Stamp, e.Stamp} // the time of the removal is no longer known
 	}
-	p, key := r.partOf(bucket), removal{e.User, e.Subject, e.Stamp}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if current, _ := search(p.buckets[bucket], user, group); current.Stamp != e.Stamp { // it was replaced meanwhile
-		return time.Now()
+	if ended == 0 {
+		return Absence{}
 	}
-	if p.readmitted == nil {
-		p.readmitted = map[removal]time.Time{}
+	key := (&Entry{User: user, Subject: group, Stamp: ended}).hash()
+	known := &r.readmissions
+	known.mu.Lock()
+	defer known.mu.Unlock()
+	if known.slots == nil {
+		known.slots = make([]readmission, readmissionSlots)
 	}
-	if p.readmitted[key].IsZero() {
-		p.readmitted[key] = time.Now()
+	slot := &known.slots[key%readmissionSlots]
+	if slot.key != key {
+		*slot = readmission{key, max(ended, time.Now().UnixMicro())}
 	}
-	return p.readmitted[key]
+	return Absence{ended, slot.at}
 }

@@ -2,17 +2,15 @@
 // user's earlier tokens, follows, messages and erased users. It also holds the additions to groups, which undo removals.
 //
 // Tokens and follows grant. An entry takes away only from the tokens that were issued before it, and a ban also lasts
-// for its time. An entry is kept until no such token is accepted any more (the knob tokens.lifetime_max).
+// for its time. An entry is kept for as long as it can matter; see Record.keptUntil.
 //
 // Every node has all entries, in memory and in a file. Any two records converge when they exchange their entries in any
 // order, because the later entry about a subject wins, and because lifting a revocation is an entry too.
 package revocation
 
 import (
-	"cmp"
 	"errors"
 	"log/slog"
-	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -23,7 +21,7 @@ import (
 )
 
 // ErrFull refuses an entry whose quota is used up.
-var ErrFull = errors.New("the node has reached its limit of membership overrides, bans, logouts or deletions for this application; try again later or raise the knob orders.max")
+var ErrFull = errors.New("the node has no space for more revocations of this kind: try again later, or see pushctl status for the limit to raise")
 
 // Parts is the number of parts of a record. Each has its own lock, and is compared and copied as a whole.
 const Parts = 1024
@@ -43,7 +41,7 @@ type Knobs struct {
 func NewKnobs(r *knob.Registry) Knobs {
 	return Knobs{
 		Max: r.Int(knob.Spec{Name: "orders.max", Unit: "orders", Risk: knob.Low,
-			Help: "Maximum number of bans, removals and additions to groups that a node records for each application. Logouts and changes of rights have a separate limit of the same size, and so do deletions. Each takes about 165 bytes. Further ones are refused, but a ban, logout or removal still applies to open connections."},
+			Help: "Maximum number of revocations of each kind, such as bans, logouts or deletions, that a node records for each application. Each takes about 100 bytes. Further ones are refused, but a ban, logout or removal still applies to open connections."},
 			1_000_000, 0, 10_000_000),
 		TTL: r.Duration(knob.Spec{Name: "orders.ttl", Access: true, Risk: knob.Low,
 			Help: "When the back end adds a user to a group, the user's new connections join it for this long. When the back end removes a user, only a later token that names the group admits them for this long; afterwards, any later token that allows the group does. A value of 0 applies additions to open connections only."},
@@ -60,6 +58,8 @@ type Config struct {
 	Apps  apps.Set     // each has its own quotas
 	Path  string       // of the file; "" keeps the record in memory
 	Log   *slog.Logger // needed with a Path
+	// MemoryLimit is that of the process in bytes, or 0. The entries that back ends give may use a share of it.
+	MemoryLimit int64
 	// DataAge returns for how long a message can exist, or come back from a backup. It may be nil.
 	DataAge func() time.Duration
 }
@@ -76,26 +76,25 @@ type Record struct {
 	file   file
 
 	latest   atomic.Int64          // the stamp of the latest deletion or erasure
-	prefixes atomic.Pointer[[]int] // the lengths of the deleted prefixes
+	prefixes atomic.Pointer[[]int] // the lengths of the deleted and erased prefixes
+	format   atomic.Int32          // the highest Entry.Format so far
+
+	readmissions readmissions
 
 	mu      sync.Mutex // held for every change, before the lock of a part
 	quotas  []quota
+	bytes   int64 // of memory
 	unsaved []Entry
 	swept   int64 // the minute of the last sweep
 	dropped bool  // the file has entries that have expired or were erased
-}
 
-type part struct {
-	mu      sync.RWMutex
-	buckets map[uint64][]Entry // by a hash of the user; sorted by compareSubjects
-	digest  uint64             // the XOR of the entries' hashes
-
-	readmitted map[removal]time.Time // see Record.Readmitted; only for entries in buckets
+	erasedPrefix bool // see dropErasedPrefixes
 }
 
 // Open reads the record's file, which need not exist. It fails if the file cannot be read or has a later format.
 func Open(c Config) (*Record, error) {
 	r := &Record{config: c}
+	r.format.Store(1)
 	return r, r.Refresh()
 }
 
@@ -110,26 +109,41 @@ func (r *Record) partOf(bucket uint64) *part { return &r.parts[(bucket^bucket>>3
 // Give records what a back end has said, unless a later entry about the subject is known. It sets a missing Stamp, and
 // makes the entry last for a time if that is not 0. The error is ErrFull. The entry is on disk after the next Sync.
 func (r *Record) Give(e *Entry, lasts time.Duration) error {
+	entries := []Entry{*e}
+	err := r.GiveAll(entries, lasts)
+	*e = entries[0]
+	return err
+}
+
+// GiveAll is like Give, and records all entries or none.
+func (r *Record) GiveAll(entries []Entry, lasts time.Duration) error {
 	r.Sweep()
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	old, known := r.find(e.bucket(), e.User, e.Subject)
-	if e.Stamp == 0 {
-		erasure, _ := r.erasureOf(e.User)
-		e.Stamp = max(time.Now().UnixMicro(), old.Stamp+1, erasure.Stamp+1)
+	var added []Entry
+	for i := range entries {
+		e := &entries[i]
+		old, known := r.find(e.bucket(), e.User, e.Subject)
+		if e.Stamp == 0 {
+			erasure, _ := r.erasureOf(e.User)
+			e.Stamp = max(time.Now().UnixMicro(), old.Stamp+1, erasure.Stamp+1)
+		}
+		if lasts > 0 {
+			e.Until = e.Stamp + lasts.Microseconds()
+		}
+		if known && e.Effect == Added && old.Effect != Added {
+			e.Effect = Lifted
+		}
+		if !known {
+			added = append(added, *e)
+		}
 	}
-	if lasts > 0 {
-		e.Until = e.Stamp + lasts.Microseconds()
-	}
-	if known && e.Effect == Added && old.Effect != Added {
-		e.Effect = Lifted
-	}
-	index := r.quotaOf(e)
-	if q := &r.quotas[index]; !known && q.used >= r.config.Knobs.Max.Get() {
-		q.refused = true
+	if !r.hasSpace(added) {
 		return ErrFull
 	}
-	r.putAndSave(*e)
+	for _, e := range entries {
+		r.putAndSave(e)
+	}
 	return nil
 }
 
@@ -155,81 +169,121 @@ func (r *Record) putAndSave(e Entry) (news bool) {
 
 // put reports whether an entry has changed the record. The caller holds r.mu.
 func (r *Record) put(e Entry) (news bool) {
-	if e.Stamp <= 0 || r.expired(&e, minuteOf(time.Now())) {
+	if e.Stamp <= 0 || len(e.Subject) > subjectMax || r.expired(&e, minuteOf(time.Now())) {
 		return false
 	}
 	if erasure, ok := r.erasureOf(e.User); ok && e.erasedBy(&erasure) {
 		return false
 	}
-	e.quota = r.quotaOf(&e)
-	bucket := e.bucket()
-	p := r.partOf(bucket)
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	entries := p.buckets[bucket]
-	i, known := slices.BinarySearchFunc(entries, e, compareSubjects)
-	switch {
-	case !known:
-		entries = slices.Insert(entries, i, e)
-	case e.replaces(&entries[i]):
-		r.account(p, &entries[i], -1)
-		entries[i] = e
-	default:
+	if !r.replace(e) {
 		return false
 	}
-	r.account(p, &e, 1)
-	if p.buckets == nil {
-		p.buckets = map[uint64][]Entry{}
-	}
-	p.buckets[bucket] = entries
 	r.noteDeletion(&e)
+	r.format.Store(max(r.format.Load(), e.Format()))
 	if e.Kind() == KindErasure {
 		r.dropped = true // the file may also name the user in entries that have expired
-		r.drop(p, bucket, func(old *Entry) bool { return old.erasedBy(&e) && hashedName(old.User) == e.User })
+		r.dropErased(&e)
 	}
 	return true
 }
 
-// account adds an entry to the counts and the digest, or takes it out. The caller holds r.mu and p.mu.
-func (r *Record) account(p *part, e *Entry, n int64) {
-	r.count.Add(n)
-	r.quotas[e.quota].used += n
-	p.digest ^= e.hash()
-	delete(p.readmitted, removal{e.User, e.Subject, e.Stamp})
+// replace puts an entry in the place of an earlier one about its subject. The caller holds r.mu.
+func (r *Record) replace(e Entry) (news bool) {
+	e.quota = r.quotaOf(&e)
+	p := r.partOf(e.bucket())
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if old, known := p.find(e.bucket(), e.User, e.Subject); known {
+		if !e.replaces(&old) {
+			return false
+		}
+		p.entries.Delete(r.account(p, &old, -1))
+	}
+	p.entries.Insert(r.account(p, &e, 1))
+	return true
 }
 
-// drop removes entries from a bucket. The caller holds r.mu and p.mu.
-func (r *Record) drop(p *part, bucket uint64, which func(*Entry) bool) {
-	entries := p.buckets[bucket]
-	kept := entries[:0]
-	for i := range entries {
-		if which(&entries[i]) {
-			r.account(p, &entries[i], -1)
-			r.dropped = true
-		} else {
-			kept = append(kept, entries[i])
+// account adds an entry to the counts and the digest, or takes it out, and returns it packed. The caller holds r.mu and p.mu.
+func (r *Record) account(p *part, e *Entry, n int64) packed {
+	item := e.pack()
+	r.count.Add(n)
+	r.quotas[e.quota].used += n
+	r.bytes += n * item.cost()
+	p.digest ^= e.hash()
+	return item
+}
+
+// dropErased removes the entries that an erasure replaces. The caller holds r.mu.
+func (r *Record) dropErased(erasure *Entry) {
+	if erasure.Subject == erasedPrefixSubject {
+		r.erasedPrefix = true
+		return
+	}
+	var erased []Entry
+	for e := range r.withPrefix(erasure.bucket(), "") {
+		if e.erasedBy(erasure) && hashedName(e.User) == erasure.User {
+			erased = append(erased, e)
 		}
 	}
-	clear(entries[len(kept):])
-	if len(kept) == 0 {
-		delete(p.buckets, bucket)
-	} else if len(kept) < len(entries) {
-		p.buckets[bucket] = kept
+	r.drop(erased)
+}
+
+// dropErasedPrefixes removes the entries that erasures of prefixes replace. That takes a pass over all entries, so the
+// erasures since the last call share one.
+func (r *Record) dropErasedPrefixes() {
+	r.mu.Lock()
+	due := r.erasedPrefix
+	r.erasedPrefix = false
+	r.mu.Unlock()
+	if due {
+		r.dropWhere(func(e *Entry) bool {
+			erasure := r.latestOfPrefixes(e.User, erasedPrefixSubject)
+			return erasure.Stamp != 0 && e.erasedBy(&erasure)
+		})
+	}
+}
+
+// dropWhere removes the entries for which a function is true. The function may read the record.
+func (r *Record) dropWhere(which func(*Entry) bool) {
+	for i := 0; i < Parts && r.Any(); i++ {
+		r.mu.Lock() // keeps the part from changing
+		r.drop(r.parts[i].appendEntries(nil, which))
+		r.mu.Unlock()
+	}
+}
+
+// drop removes entries that the record has. The caller holds r.mu.
+func (r *Record) drop(entries []Entry) {
+	for i := range entries {
+		p := r.partOf(entries[i].bucket())
+		p.mu.Lock()
+		p.entries.Delete(r.account(p, &entries[i], -1))
+		p.mu.Unlock()
+		r.dropped = true
 	}
 }
 
 // minuteOf rounds a time down, in µs. Entries expire at whole minutes, so that the records of all nodes agree.
 func minuteOf(t time.Time) int64 { return t.Truncate(time.Minute).UnixMicro() }
 
-func (r *Record) expired(e *Entry, minute int64) bool {
-	if e.Until >= minute || e.Stamp >= minute {
-		return false
+func (r *Record) expired(e *Entry, minute int64) bool { return r.keptUntil(e) < minute }
+
+// longLogout is the longest time that release 0.9.0 lets a back end state for a login's tokens, so they may last longer.
+const longLogout = 7 * 24 * time.Hour
+
+// keptUntil returns when an entry stops mattering. An addition ends at its time. So does a logout, whose time is the
+// lifetime of the login's tokens. Any other entry matters while an earlier token is accepted, and while there can be
+// earlier messages and admissions to groups.
+func (r *Record) keptUntil(e *Entry) int64 {
+	isShortLogout := e.Kind() == KindLogin && e.Effect == Revoked && e.Until != 0 && e.Until-e.Stamp < longLogout.Microseconds()
+	if e.Effect == Added || isShortLogout {
+		return max(e.Stamp, e.Until)
 	}
 	keep := r.config.Knobs.LifetimeMax.Get()
-	if r.config.DataAge != nil && isAboutData(e.Kind()) {
+	if r.config.DataAge != nil && e.Kind() != KindLogin {
 		keep = max(keep, r.config.DataAge())
 	}
-	return e.Effect == Added || e.Stamp+(keep+skewMargin).Microseconds() < minute
+	return max(e.Until, e.Stamp+(keep+skewMargin).Microseconds())
 }
 
 // Sweep drops the expired entries, at most once a minute.
@@ -239,18 +293,8 @@ func (r *Record) Sweep() {
 	due := r.swept != minute
 	r.swept = minute
 	r.mu.Unlock()
-	for i := 0; due && i < Parts && r.Any(); i++ {
-		r.sweepPart(&r.parts[i], minute)
-	}
-}
-
-func (r *Record) sweepPart(p *part, minute int64) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	for bucket := range p.buckets {
-		r.drop(p, bucket, func(e *Entry) bool { return r.expired(e, minute) })
+	if due {
+		r.dropWhere(func(e *Entry) bool { return r.expired(e, minute) })
 	}
 }
 
@@ -267,30 +311,26 @@ func (r *Record) Digests() []uint64 {
 	return digests
 }
 
-// Part returns the entries of one part, sorted by user and subject.
-func (r *Record) Part(i int) []Entry {
-	entries := r.parts[i].appendEntries(nil, func(*Entry) bool { return true })
-	slices.SortFunc(entries, func(a, b Entry) int { return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.Subject, b.Subject)) })
-	return entries
+// AppendLines appends the entries of a part as lines, without the first skip of them, until b has at least size bytes.
+// more says that some are left.
+func (r *Record) AppendLines(b []byte, part, skip, size int) (_ []byte, more bool) {
+	p := &r.parts[part]
+	p.mu.RLock()
+	next, more := p.entries.GetAt(skip)
+	p.mu.RUnlock()
+	if more {
+		b, next = p.appendLines(b, next, size)
+	}
+	return b, next != ""
 }
 
 // Select returns the entries for which a function is true. The function must not call the record.
 func (r *Record) Select(which func(*Entry) bool) (entries []Entry) {
 	for i := 0; i < Parts && r.Any(); i++ {
-		entries = r.parts[i].appendEntries(entries, which)
+		p := &r.parts[i]
+		p.mu.RLock()
+		entries = p.appendEntries(entries, which)
+		p.mu.RUnlock()
 	}
 	return entries
-}
-
-func (p *part) appendEntries(to []Entry, which func(*Entry) bool) []Entry {
-	p.mu.RLock()
-	defer p.mu.RUnlock()
-	for _, entries := range p.buckets {
-		for i := range entries {
-			if which(&entries[i]) {
-				to = append(to, entries[i])
-			}
-		}
-	}
-	return to
 }

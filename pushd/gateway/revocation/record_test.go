@@ -56,6 +56,8 @@ func TestEarlierTokensStayRefused(t *testing.T) {
 		}
 		give(t, r, Ban("banned"), time.Hour)
 		give(t, r, Logout("out", 7), time.Hour)
+		give(t, r, Logout("out", 9), longLogout)
+		give(t, r, ErasureOfPrefix("acme:"), 0)
 		give(t, r, Tokens("changed"), 0)
 		give(t, r, Erasure("erased"), 0)
 		give(t, r, Removal("removed", "room"), time.Hour)
@@ -64,12 +66,17 @@ func TestEarlierTokensStayRefused(t *testing.T) {
 		f("out", 8, nil, nil)
 		f("changed", 0, ErrRevoked, nil)
 		f("erased", 0, ErrRevoked, nil)
+		f("acme:ann", 0, ErrRevoked, nil)
+		f("acme", 0, nil, nil)
 		f("removed", 0, nil, nil)
 
 		time.Sleep(30 * 24 * time.Hour)
 		r.Sweep()
-		f("banned", 0, ErrRevoked, nil)
-		f("out", 7, ErrLoginEnded, nil)
+		if got := r.Check("banned", 0, old); got != ErrRevoked || r.Check("banned", 0, 0) != nil {
+			t.Errorf("after a ban, an earlier token gets %v, and a token without iat gets %v", got, r.Check("banned", 0, 0))
+		}
+		f("out", 7, nil, nil) // its tokens have expired
+		f("out", 9, ErrLoginEnded, nil)
 		give(t, r, Ban("banned").Lift(), 0)
 		give(t, r, Tokens("erased").Lift(), 0)
 		f("banned", 0, nil, nil)
@@ -99,13 +106,14 @@ func TestAdditionEndsButKeepsARemovalLifted(t *testing.T) {
 	})
 }
 
-func TestApplicationsAndLogoutsHaveTheirOwnQuotas(t *testing.T) {
+func TestApplicationsAndCallsHaveTheirOwnQuotas(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := open(t, "", "orders.max", "1", "tokens.lifetime_max", "1m")
 		f := func(e Entry, want error, full ...string) {
 			t.Helper()
-			if err := r.Give(&e, time.Minute); err != want || !slices.Equal(r.FullQuotas(), full) {
-				t.Errorf("%+v: got %v and %q, want %v and %q", e, err, r.FullQuotas(), want, full)
+			err := r.Give(&e, time.Minute)
+			if got, _ := r.FullQuotas(); err != want || !slices.Equal(got, full) {
+				t.Errorf("%+v: got %v and %q, want %v and %q", e, err, got, want, full)
 			}
 		}
 		const logouts = "logouts of shop"
@@ -116,7 +124,10 @@ func TestApplicationsAndLogoutsHaveTheirOwnQuotas(t *testing.T) {
 		f(Logout("chat:ann", 1), nil, logouts)
 		f(Removal("ann", "chat:staff"), nil, logouts)
 		f(Ban("ann"), nil, logouts)
-		f(Ban("undeclared:ann"), ErrFull, "bans and membership overrides", logouts)
+		for _, e := range []Entry{Addition("cy", "g"), Removal("dee", "g"), Logout("ann", 1), Tokens("ann"), Unfollow("ann", "g"), DeletionOfAll(true, "g"), Erasure("eli")} {
+			f(e, nil, logouts)
+		}
+		f(Ban("undeclared:ann"), ErrFull, "bans", logouts)
 		time.Sleep(15 * time.Minute)
 		f(Ban("shop:cy"), nil) // the problems end when the entries have expired
 		f(Logout("shop:bob", 1), nil)
@@ -128,7 +139,7 @@ func TestRecordsConvergeInAnyOrder(t *testing.T) {
 	var entries []Entry
 	for range 500 {
 		user := fmt.Sprint(random.IntN(20))
-		e := []Entry{Ban(user), Ban(user).Lift(), Tokens(user), Erasure(user), Removal(user, "g"), Addition(user, "g")}[random.IntN(6)]
+		e := []Entry{Ban(user), Ban(user).Lift(), Tokens(user), Erasure(user), Removal(user, "g"), Addition(user, "g"), ErasureOfPrefix(user)}[random.IntN(7)]
 		e.Stamp = now + random.Int64N(20)
 		entries = append(entries, e)
 	}
@@ -138,27 +149,58 @@ func TestRecordsConvergeInAnyOrder(t *testing.T) {
 		for _, e := range entries {
 			r.Adopt(e)
 		}
+		if err := r.Sync(); err != nil {
+			t.Fatal(err)
+		}
 	}
 	if !a.Any() || !slices.Equal(a.Digests(), b.Digests()) {
 		t.Errorf("the records differ, with %d and %d entries", a.count.Load(), b.count.Load())
 	}
 }
 
-func TestCopyOfAnOlderNodeLiftsNothing(t *testing.T) {
-	a, b := open(t, ""), open(t, "")
-	e := give(t, a, Removal("ann", "staff"), 0)
-	relayed := Order{User: e.User, Group: e.Subject, Stamp: e.Stamp}
-	a.AdoptOrder(relayed)
-	b.AdoptOrder(relayed)
-	b.AdoptOrder(e.Order())
-	b.AdoptOrder(Order{User: "bob", Left: time.Hour, Stamp: e.Stamp})
-	for _, r := range []*Record{a, b} {
-		if _, removed := r.Removal("ann", "staff"); !removed {
-			t.Error("the removal is lifted")
+func TestRoutineEntriesLeaveMemoryForUrgentOnes(t *testing.T) {
+	r := open(t, "")
+	r.config.MemoryLimit = 8 << 20
+	fill := func(entry func(name string) Entry) (given int) {
+		for r.Give(new(entry(fmt.Sprint(r.Len()))), time.Hour) == nil {
+			given++
+		}
+		return given
+	}
+	logouts := fill(func(name string) Entry { return Logout(name, 1) })
+	deletions := fill(func(name string) Entry { return DeletionOfID(true, "a room with a long name", name) })
+	removals := fill(func(name string) Entry { return Removal(name, "room") })
+	erasures := fill(Erasure)
+	if _, byMemory := r.FullQuotas(); logouts < 5000 || deletions > 0 || removals < 5000 || erasures < 1000 || r.bytes > 1<<20 || !byMemory {
+		t.Errorf("%d logouts, %d deletions, %d removals and %d erasures take %d bytes", logouts, deletions, removals, erasures, r.bytes)
+	}
+}
+
+func TestErasureOfSeveralUsersIsAllOrNothing(t *testing.T) {
+	r := open(t, "", "orders.max", "2")
+	if err := r.GiveAll([]Entry{Erasure("ann"), Erasure("bob"), Erasure("cy")}, 0); err != ErrFull || r.Any() {
+		t.Errorf("got %v, and %d entries", err, r.Len())
+	}
+}
+
+// Release 0.9.0 refuses every other version, so it cannot serve the users of an erased prefix after a rollback.
+func TestErasedPrefixLeavesNoNameAndChangesTheVersion(t *testing.T) {
+	path := filepath.Join(t.TempDir(), FileName)
+	r := open(t, path)
+	f := func(version string, names int) {
+		t.Helper()
+		err := r.Compact()
+		text, _ := os.ReadFile(path)
+		if err != nil || !strings.HasPrefix(string(text), "pushfleet revocations "+version+"\n") || strings.Count(string(text), "acme:ann") != names {
+			t.Errorf("%v, and the file:\n%s", err, text)
 		}
 	}
-	if b.BarredFor("bob") == 0 {
-		t.Error("the older node's ban is not in force")
+	give(t, r, Addition("acme:ann", "room"), time.Hour)
+	f("1", 1)
+	give(t, r, ErasureOfPrefix("acme:"), 0)
+	f("2", 0)
+	if again := open(t, path); again.ErasedAt("acme:bob") == 0 || r.Groups("acme:ann") != nil {
+		t.Error("the erasure is not in force")
 	}
 }
 
@@ -199,7 +241,7 @@ func TestFileSurvivesCrashesAndASecondProcess(t *testing.T) {
 
 	edit(func(text string) string { return strings.Replace(text, `"ann"`, `"anx"`, 1) })
 	f("bob\t\n", "dee")
-	edit(func(text string) string { return strings.Replace(text, header, headerPrefix+"2\n", 1) })
+	edit(func(text string) string { return strings.Replace(text, headerOf(1), headerOf(Format+1), 1) })
 	if _, err := Open(a.config); err == nil {
 		t.Error("a file of a later format is accepted")
 	}
@@ -226,6 +268,8 @@ func FuzzLine(f *testing.F) {
 		if again, _ := ParseLine(e.AppendLine(nil)); ok && again != e {
 			t.Errorf("%+v became %+v", e, again)
 		}
-		open(t, "").Adopt(e)
+		if r := open(t, ""); r.Adopt(e) && r.Known(e).Stamp != e.Stamp {
+			t.Errorf("%+v is not found", e)
+		}
 	})
 }

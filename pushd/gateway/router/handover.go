@@ -5,7 +5,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
-	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
@@ -111,34 +110,7 @@ func (t *Precopy) HandOver() error {
 	if _, err := t.Groups(handover.Unpaced); err != nil {
 		return err
 	}
-	if err := r.handOverOrders(link); err != nil {
-		return err
-	}
 	return r.Presence.handOver(link)
-}
-
-// orderRecord is a KindOrders record.
-//
-//handover:record
-type orderRecord struct {
-	user         string    `handover:"1"`
-	group        string    `handover:"2"`
-	in           bool      `handover:"3"`
-	until        time.Time `handover:"4,ms"`
-	stamp        int64     `handover:"5"`
-	versionUntil int64     `handover:"6"` // ms since 1970; 0 stands for until
-}
-
-// handOverOrders sends the entries that release 0.8.0 can apply. A later release reads all entries from their file.
-func (r *Router) handOverOrders(link *handover.Link) error {
-	now := time.Now().UnixMicro()
-	for _, e := range r.Revocations.Select(func(e *revocation.Entry) bool { return e.Until > now }) {
-		saved := orderRecord{user: e.User, group: e.Subject, in: e.Effect != revocation.Revoked, until: time.UnixMicro(e.Until), stamp: e.Stamp}
-		if err := link.Put(handover.KindOrders, handover.Encode(&saved)); err != nil {
-			return err
-		}
-	}
-	return nil
 }
 
 // guestRecord is a KindGuest record.

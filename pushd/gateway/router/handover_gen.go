@@ -10,41 +10,6 @@ import (
 )
 
 // Append adds the fields to e.
-func (r *orderRecord) Append(e *handover.Enc) {
-	e.Text(1, r.user)
-	e.Text(2, r.group)
-	e.Bool(3, r.in)
-	e.Int(4, r.until.UnixMilli())
-	e.Int(5, int64(r.stamp))
-	e.Int(6, int64(r.versionUntil))
-}
-
-// Decode sets the fields that a record has, and appends to slices. Byte slices refer to the record.
-// After handover.ErrUnknown, all known fields are set.
-func (r *orderRecord) Decode(record []byte) (err error) {
-	f := handover.Read(record)
-	for f.Next() {
-		switch f.Num {
-		case 1:
-			r.user = f.Text()
-		case 2:
-			r.group = f.Text()
-		case 3:
-			r.in = f.Uint != 0
-		case 4:
-			r.until = time.UnixMilli(f.Int())
-		case 5:
-			r.stamp = int64(f.Int())
-		case 6:
-			r.versionUntil = int64(f.Int())
-		default:
-			err = cmp.Or(err, f.Unknown())
-		}
-	}
-	return cmp.Or(f.Err, err)
-}
-
-// Append adds the fields to e.
 func (r *guestRecord) Append(e *handover.Enc) {
 	e.Text(1, r.group)
 	e.Text(2, r.user)

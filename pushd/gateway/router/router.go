@@ -234,6 +234,9 @@ func (r *Router) Keeps() bool {
 // RetainTTL is how long a last value is kept at most.
 func (r *Router) RetainTTL() time.Duration { return r.knobs.RetainTTL.Get() }
 
+// PositionTTL returns how long a client can be absent without a gap.
+func (r *Router) PositionTTL() time.Duration { return r.knobs.PositionTTL.Get() }
+
 // End says that the node stops: nobody can come back to what is held.
 func (r *Router) End() { r.ending.Store(true) }
 

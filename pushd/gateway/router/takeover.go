@@ -6,7 +6,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
-	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/gateway/roster"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -46,7 +45,7 @@ func (r *Router) TakeOver(k handover.Kind, record []byte, in *slab.Incoming) err
 	case handover.KindRouter:
 		return r.takeSelf(record, in)
 	case handover.KindOrders:
-		return r.takeOverOrder(record)
+		return nil // release 0.9.0 sends some revocations, which are also in their file
 	case handover.KindGuest:
 		return r.Presence.takeOver(record, r.Rosters)
 	}
@@ -73,15 +72,6 @@ func (r *Router) takeSelf(record []byte, in *slab.Incoming) error {
 	r.eachShard(func(s *shard) { s.buffers.RaiseStart(saved.Start) })
 	r.Retained.AddEvicted(saved.RetainedEvicted)
 	r.Activity.TakeOver(&saved)
-	return nil
-}
-
-func (r *Router) takeOverOrder(record []byte) error {
-	var saved orderRecord
-	if err := saved.Decode(record); err != nil {
-		return err
-	}
-	r.Revocations.AdoptOrder(revocation.Order{User: saved.user, Group: saved.group, In: saved.in, Left: time.Until(saved.until), Stamp: saved.stamp})
 	return nil
 }
 

@@ -37,11 +37,16 @@ func (t *Table) closeIf(slot uint32, c *conn.Conn, revoked error) bool {
 // recheckWindow is the time over which a round closes connections, so that their clients do not all fetch tokens at once.
 const recheckWindow = 5 * time.Second
 
+// recheckStep is the number of connections that a tick checks at least for erased users.
+const recheckStep = 2000
+
 // recheck is a round through all connections, for a revocation that does not name its users.
 type recheck struct {
 	next       uint32 // slot; 0 between rounds
 	again      bool   // another round follows
 	keyRemoved bool   // a token whose key is not known may have had that key
+
+	after, afterNext []func() // called at the end of this round, and of the next
 }
 
 // Recheck closes the connections that have a removed key or an erased user, within some seconds. Call it on the loop.
@@ -53,6 +58,16 @@ func (t *Table) Recheck(keyRemoved bool) {
 	t.recheck.keyRemoved = t.recheck.keyRemoved || keyRemoved
 }
 
+// RecheckThen is like Recheck for an erased user, and calls done when every connection has been checked.
+func (t *Table) RecheckThen(done func()) {
+	t.Recheck(false)
+	if r := &t.recheck; r.again {
+		r.afterNext = append(r.afterNext, done)
+	} else {
+		r.after = append(r.after, done)
+	}
+}
+
 func (t *Table) stepRecheck() {
 	if t.members.TakeStaleKeys() {
 		t.Recheck(false)
@@ -62,6 +77,9 @@ func (t *Table) stepRecheck() {
 		return
 	}
 	step := 1 + uint32(float64(t.conns.High())*t.loop.TickEvery().Seconds()/recheckWindow.Seconds())
+	if !r.keyRemoved { // few connections close
+		step = max(step, recheckStep)
+	}
 	for end := min(t.conns.High(), r.next+step); r.next < end; r.next++ {
 		c := t.conns.Conn(r.next)
 		switch {
@@ -72,11 +90,15 @@ func (t *Table) stepRecheck() {
 			t.closeIf(r.next, c, t.members.Revoked(r.next, c))
 		}
 	}
-	switch {
-	case r.next < t.conns.High():
-	case r.again:
-		*r = recheck{next: 1, keyRemoved: r.keyRemoved}
-	default:
+	if r.next < t.conns.High() {
+		return
+	}
+	for _, done := range r.after {
+		done()
+	}
+	if r.again {
+		*r = recheck{next: 1, keyRemoved: r.keyRemoved, after: r.afterNext}
+	} else {
 		*r = recheck{}
 	}
 }

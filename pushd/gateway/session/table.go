@@ -88,7 +88,7 @@ func NewTable(node *conn.Shared, loop *reactor.Loop, capacity int) (*Table, erro
 	t.relay = relay.New(r, node.Bridge, t.out, t.afterAPIRequest)
 	t.handshakes = handshake.New(r, node, t.out, t.members, t.positions, t.heartbeat, t.relay, t.instruments, t.reparse)
 	t.in = input.New(r, node, t.out, t.handshakes, t.members, t.rooms, t.positions, t.heartbeat, t.relay, t.instruments)
-	t.positions.Attach(t.joinFollowed, t.delivery.FanningOut)
+	t.positions.Attach(t.joinFollowed, t.delivery.FanningOut, t.members.Revoked)
 	r.Queues.OnDrop = t.dropped
 	r.Behind = t.heartbeat.Behind
 	r.Ping = t.heartbeat.Ask

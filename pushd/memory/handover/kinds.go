@@ -24,7 +24,7 @@ const (
 	KindRing    Kind = 33 // replay ring of a user
 	KindSocket  Kind = 34 // a socket of the private side
 	KindCaller  Kind = 35 // a connection to it
-	KindOrders  Kind = 36 // what back ends have said of a user
+	KindOrders  Kind = 36 // revocations, which only release 0.9.0 sends
 	KindGuest   Kind = 37 // a user in a group that is told who comes and goes
 	KindKnob    Kind = 38 // a value set on this node
 	KindClosed  Kind = 39 // a connection that has ended

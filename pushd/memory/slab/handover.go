@@ -62,16 +62,17 @@ func (o *Outgoing) run() {
 //
 //handover:record
 type Record struct {
-	Name     uint64     `handover:"1"`
-	at       int64      `handover:"2"`
-	deadline uint32     `handover:"3"`
-	key      uint32     `handover:"4"`
-	class    push.Class `handover:"5"`
-	transit  Age        `handover:"10"`
-	tail     []byte     `handover:"7"`
-	origin   Origin     `handover:"8,omitempty"`
-	id       uint32     `handover:"6"` // not in a KindMessage record; see KindUnheard
-	Clock    uint32     `handover:"9"` // of the writer, in a record for another node
+	Name      uint64     `handover:"1"`
+	at        int64      `handover:"2"`
+	published int64      `handover:"11"`
+	deadline  uint32     `handover:"3"`
+	key       uint32     `handover:"4"`
+	class     push.Class `handover:"5"`
+	transit   Age        `handover:"10"`
+	tail      []byte     `handover:"7"`
+	origin    Origin     `handover:"8,omitempty"`
+	id        uint32     `handover:"6"` // not in a KindMessage record; see KindUnheard
+	Clock     uint32     `handover:"9"` // of the writer, in a record for another node
 }
 
 // Name returns what a message is called on the way. Flush sends it.
@@ -104,7 +105,7 @@ func (o *Outgoing) Named() int {
 // Describe returns the record of a message, for Restore in another process. The record refers to the message.
 func (m *Messages) Describe(name uint64, r Ref) Record {
 	meta := m.Meta(r)
-	return Record{Name: name, at: meta.At, deadline: meta.Deadline, key: meta.Key, class: meta.Class, transit: meta.Transit,
+	return Record{Name: name, at: meta.At, published: meta.Published, deadline: meta.Deadline, key: meta.Key, class: meta.Class, transit: meta.Transit,
 		tail: m.Tail(r), origin: m.Origin(r)}
 }
 
@@ -233,7 +234,7 @@ func (in *Incoming) take(record []byte) error {
 
 // Restore creates the message of a record, and returns a reference that is the caller's.
 func (m *Messages) Restore(saved *Record) (Ref, error) {
-	meta := Meta{At: saved.at, Deadline: saved.deadline, Key: saved.key, Class: saved.class, Transit: saved.transit,
+	meta := Meta{At: saved.at, Published: saved.published, Deadline: saved.deadline, Key: saved.key, Class: saved.class, Transit: saved.transit,
 		ID: saved.id, Stored: saved.origin != Origin{}}
 	r, tail, ok := m.make(len(saved.tail), meta)
 	if !ok {

@@ -13,6 +13,7 @@ import (
 func (r *Record) Append(e *handover.Enc) {
 	e.Uint(1, uint64(r.Name))
 	e.Int(2, int64(r.at))
+	e.Int(11, int64(r.published))
 	e.Uint(3, uint64(r.deadline))
 	e.Uint(4, uint64(r.key))
 	e.Uint(5, uint64(r.class))
@@ -35,6 +36,8 @@ func (r *Record) Decode(record []byte) (err error) {
 			r.Name = uint64(f.Uint)
 		case 2:
 			r.at = int64(f.Int())
+		case 11:
+			r.published = int64(f.Int())
 		case 3:
 			r.deadline = uint32(f.Uint)
 		case 4:

@@ -9,18 +9,19 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/push"
 )
 
-// Meta is the head of a message, 32 bytes before its tail. All but the
+// Meta is the head of a message, 40 bytes before its tail. All but the
 // reference count is constant once the message was posted.
 type Meta struct {
-	At       int64  // when it reached this node, ns of the node's clock
-	Deadline uint32 // ms of the node's clock after which it is not sent; 0 none
-	Key      uint32 // hash of the coalesce key; 0 none
-	Len      uint32 // bytes of the tail
-	refs     int32
-	ID       uint32 // where its publisher remembers the message's id, while no connection has had it; 0 none
-	Class    push.Class
-	Stored   bool // in the inbox too: Origin tells where
-	Transit  Age  // how old it was at At, if it came from another node or through the store
+	At        int64  // when it reached this node, ns of the node's clock
+	Published int64  // when the entry node accepted it, in µs since 1970; 0 if that is not known
+	Deadline  uint32 // ms of the node's clock after which it is not sent; 0 none
+	Key       uint32 // hash of the coalesce key; 0 none
+	Len       uint32 // bytes of the tail
+	refs      int32
+	ID        uint32 // where its publisher remembers the message's id, while no connection has had it; 0 none
+	Class     push.Class
+	Stored    bool // in the inbox too: Origin tells where
+	Transit   Age  // how old it was at At, if it came from another node or through the store
 }
 
 const metaSize = int(unsafe.Sizeof(Meta{}))

@@ -251,7 +251,7 @@ func TestSlots(t *testing.T) {
 }
 
 func TestMetaStaysSmall(t *testing.T) {
-	if n := unsafe.Sizeof(Meta{}); n != 32 {
-		t.Errorf("Meta is %d bytes, want 32", n)
+	if n := unsafe.Sizeof(Meta{}); n != 40 {
+		t.Errorf("Meta is %d bytes, want 40", n)
 	}
 }

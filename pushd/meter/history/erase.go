@@ -3,7 +3,7 @@ package history
 import "context"
 
 // Erase removes the entries of a set of users. It holds the log's lock for one chunk at a time.
-func (l *Log) Erase(ctx context.Context, users map[string]bool) {
+func (l *Log) Erase(ctx context.Context, erased func(user string) bool) {
 	if !l.On() {
 		return
 	}
@@ -11,13 +11,13 @@ func (l *Log) Erase(ctx context.Context, users map[string]bool) {
 		l.Flush(ctx)
 	}
 	for of := range l.lists {
-		for number := 0; l.eraseChunk(of, &number, users); number++ {
+		for number := 0; l.eraseChunk(of, &number, erased); number++ {
 		}
 	}
 }
 
 // eraseChunk works on the oldest chunk from number on, and reports whether there is one.
-func (l *Log) eraseChunk(of int, number *int, users map[string]bool) bool {
+func (l *Log) eraseChunk(of int, number *int, erased func(user string) bool) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s := &l.lists[of]
@@ -31,7 +31,7 @@ func (l *Log) eraseChunk(of int, number *int, users map[string]bool) bool {
 		if e.Flags&escaped != 0 {
 			e.User = unescape(e.User)
 		}
-		if !users[string(e.User)] {
+		if !erased(string(e.User)) {
 			kept += copy(all[kept:], entries[:len(entries)-len(rest)])
 		}
 		entries = rest

@@ -53,7 +53,7 @@ func TestClaimedUserIsHandedOverAndErased(t *testing.T) {
 	if rows := c.List(push.CloseAuth, 0); err != nil || !rows[0].Refused || rows[0].ClaimedUser != "ann" {
 		t.Errorf("after an upgrade: %+v, %v", rows, err)
 	}
-	c.Erase(map[string]bool{"ann": true})
+	c.Erase(func(user string) bool { return user == "ann" })
 	if rows := c.List(push.CloseAuth, 0); rows[0].ClaimedUser != "" {
 		t.Errorf("after an erasure: %+v", rows)
 	}

@@ -1,13 +1,11 @@
 package traffic
 
 import (
-	"hash/maphash"
-
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // Erase removes a user from the rankings.
-func (m *Meter) Erase(user string) {
+func (m *Meter) Erase(erased func(user string) bool) {
 	if m == nil {
 		return
 	}
@@ -15,10 +13,11 @@ func (m *Meter) Erase(user string) {
 	defer m.mu.Unlock()
 	for _, of := range []string{pushdapi.TrafficUsers, pushdapi.TrafficUserCloses} {
 		if r := m.rankings[of]; r != nil {
-			bucket := &r[maphash.String(m.seed, user)%buckets]
-			for i := range bucket {
-				if string(bucket[i].name) == user {
-					bucket[i] = tracked{}
+			for b := range r {
+				for i := range r[b] {
+					if erased(string(r[b][i].name)) {
+						r[b][i] = tracked{}
+					}
 				}
 			}
 		}

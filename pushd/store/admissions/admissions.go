@@ -36,6 +36,7 @@ const (
 // Table collects admissions, and writes them while Run runs. Its methods may be called from any goroutine.
 type Table struct {
 	client *streams.Client
+	rights store.Rights
 	paused func() bool // maintenance forbids writes
 	wake   chan struct{}
 	seed   maphash.Seed
@@ -51,9 +52,15 @@ type Table struct {
 }
 
 // New returns a Table. paused reports whether maintenance forbids writes.
-func New(client *streams.Client, paused func() bool) *Table {
-	return &Table{client: client, paused: paused, wake: make(chan struct{}, 1), seed: maphash.MakeSeed(),
+func New(client *streams.Client, rights store.Rights, paused func() bool) *Table {
+	return &Table{client: client, rights: rights, paused: paused, wake: make(chan struct{}, 1), seed: maphash.MakeSeed(),
 		pending: map[string][]change{}, waiting: map[string][]func(){}}
+}
+
+// join identifies an admission in Table.recent. After anything that may have ended the admission, a join is a new one.
+type join struct {
+	user, group  string
+	after, moved int64
 }
 
 // Admit implements store.Reader.
@@ -67,11 +74,15 @@ func (t *Table) Admit(a store.Admission) bool {
 	if t.recent == nil {
 		t.recent = make([]uint64, recentSize)
 	}
-	for _, group := range a.Groups {
-		hash := maphash.Comparable(t.seed, [2]string{a.User, group})
+	for i, group := range a.Groups {
+		c := change{group: group, at: a.Since, kind: a.Kind}
+		if i < len(a.After) {
+			c.after = a.After[i]
+		}
+		hash := maphash.Comparable(t.seed, join{a.User, group, c.after, t.rights.LastMoved(a.User, group)})
 		if entry := &t.recent[hash%recentSize]; *entry != hash+uint64(period) {
 			*entry = hash + uint64(period)
-			t.add(a.User, change{group: group, at: a.Since, kind: a.Kind})
+			t.add(a.User, c)
 		}
 	}
 	if a.Settled != nil {
@@ -102,14 +113,20 @@ func (t *Table) release(user string) {
 	delete(t.waiting, user)
 }
 
-// Repair admits a user who is in a group without a record of that, and updates the caller's copy of their record.
+// Repair admits a user who is in a group without a record of that, and updates the caller's copy of their record. It
+// cannot undo a revocation, because the user's connection may be about to end.
 func (t *Table) Repair(user string, r *Record, group string, since uint64) {
-	c := change{group: group, at: max(since, r.Groups[group].Since), kind: store.Returning}
-	t.apply(r, []change{c})
+	c := change{group: group, at: since, kind: store.Returning}
+	if _, known := r.Groups[group]; known || !t.apply(user, r, []change{c}) {
+		return
+	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.add(user, c) // the store's readers limit the number of calls
 }
+
+// WasMoved reports whether a user's time in a group may have been interrupted.
+func (t *Table) WasMoved(user, group string) bool { return t.rights.LastMoved(user, group) != 0 }
 
 // add queues a change. The caller holds t.mu.
 func (t *Table) add(user string, c change) {
@@ -134,7 +151,7 @@ func (t *Table) SetMember(ctx context.Context, user, group string, in bool) erro
 	if err != nil {
 		return err
 	}
-	c := change{group: group, at: info.State.LastSeq, ended: !in}
+	c := change{group: group, at: info.State.LastSeq, after: t.rights.RightsEnded(user, group), ended: !in}
 	return t.store(ctx, map[string][]change{user: {c}}, t.fromLeader)
 }
 
@@ -155,7 +172,7 @@ func (t *Table) Load(ctx context.Context, users []string) (map[string]*Record, e
 	records := make(map[string]*Record, len(users))
 	for _, user := range users {
 		records[user] = new(Parse(stored[user].Data))
-		t.apply(records[user], unwritten[user])
+		t.apply(user, records[user], unwritten[user])
 	}
 	return records, err
 }
@@ -170,10 +187,15 @@ func (t *Table) unwritten(users []string) map[string][]change {
 	return changes
 }
 
-func (t *Table) apply(r *Record, changes []change) (changed bool) {
+// apply ends the admissions that a revocation has voided, so that the record keeps that fact for longer than the
+// revocation lasts. It then applies the changes that are not void themselves.
+func (t *Table) apply(user string, r *Record, changes []change) (changed bool) {
 	now := time.Now()
+	changed = r.endRevoked(func(group string) int64 { return t.rights.RightsEnded(user, group) })
 	for _, c := range changes {
-		changed = r.apply(c, now, t.client.Knobs.RenewAdmissions()) || changed
+		if c.ended || c.after >= t.rights.RightsEnded(user, c.group) {
+			changed = r.apply(c, now, t.client.Knobs.RenewAdmissions()) || changed
+		}
 	}
 	return changed
 }
@@ -263,7 +285,7 @@ func (t *Table) store(ctx context.Context, changes map[string][]change, read rea
 		var swaps []streams.Swap
 		var swapped, conflicts []string
 		for _, user := range users {
-			if r := Parse(stored[user].Data); t.apply(&r, changes[user]) {
+			if r := Parse(stored[user].Data); t.apply(user, &r, changes[user]) {
 				data, _ := json.Marshal(r) // only strings and numbers
 				swaps = append(swaps, streams.Swap{Subject: Subject(user), Data: data, Revision: stored[user].Seq})
 				swapped = append(swapped, user)

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
+	"math"
 	"slices"
 	"time"
 
@@ -27,9 +28,12 @@ type Record struct {
 type Entry struct {
 	Since uint64 `json:"since"` // the user may read the messages after this position
 	Used  int64  `json:"used"`  // when a node last confirmed the entry, in s since 1970
-	// Ended is set from a removal by a back end until the next admission.
+	// After is store.Rights.RightsEnded as the admitting node knew it. A later revocation ends the admission.
+	After int64 `json:"after,omitempty"`
+	// Ended is set from a removal or revocation until the next admission.
 	Ended bool `json:"ended,omitempty"`
-	// Removed is the position of the last removal. It keeps out a delayed write of the admission before it.
+	// Removed is not 0 if an earlier admission has ended. It is a position up to which no later one reaches back, and so
+	// keeps out a delayed write of the earlier admission.
 	Removed uint64 `json:"removed,omitempty"`
 }
 
@@ -46,10 +50,33 @@ func (r *Record) Start(group string) (since uint64, ok bool) {
 	return e.Since, ok && !e.Ended
 }
 
+// CertainFrom returns the position before which the user may have been in a group, although they may not read it.
+func (r *Record) CertainFrom(group string) uint64 {
+	switch e, known := r.Groups[group]; {
+	case !known || e.Ended:
+		return math.MaxUint64
+	case e.Removed != 0:
+		return max(r.Complete, e.Since)
+	}
+	return r.Complete
+}
+
+// endRevoked ends the admissions that are older than a revocation. It reports whether there were any.
+func (r *Record) endRevoked(rightsEnded func(group string) int64) (changed bool) {
+	for group, e := range r.Groups {
+		if !e.Ended && e.After < rightsEnded(group) {
+			r.Groups[group] = Entry{Since: e.Since, Ended: true, Removed: max(1, e.Since)}
+			changed = true
+		}
+	}
+	return changed
+}
+
 // change is one event in a user's membership of a group.
 type change struct {
 	group string
 	at    uint64
+	after int64 // see Entry.After
 	kind  store.AdmissionKind
 	ended bool // a back end has removed the user; kind does not apply
 }
@@ -64,11 +91,11 @@ func (r *Record) apply(c change, now time.Time, renewAfter time.Duration) (chang
 	e, known := r.Groups[c.group]
 	switch {
 	case c.ended:
-		e = Entry{Since: c.at, Ended: true, Removed: c.at}
+		e = Entry{Since: c.at, Ended: true, Removed: max(1, c.at)}
 	case e.Ended && (c.at < e.Since || c.kind == store.Staying):
 		return false
 	case !known || e.Ended:
-		e = Entry{Since: c.at, Removed: e.Removed}
+		e = Entry{Since: c.at, After: c.after, Removed: e.Removed}
 		if c.kind != store.Joining && !known {
 			r.doubt(c.at, now)
 		}

@@ -68,3 +68,22 @@ func TestFullRecordForgetsTheOldestGroupsAndSaysSo(t *testing.T) {
 		t.Errorf("%d groups, certain from %d; has the oldest: %v, the newest: %v", len(r.Groups), r.Complete, oldest, newest)
 	}
 }
+
+func TestRevocationEndsTheEarlierAdmissions(t *testing.T) {
+	var r Record
+	f := func(c change, rightsEnded int64, want string) {
+		t.Helper()
+		r.endRevoked(func(string) int64 { return rightsEnded })
+		r.apply(c, time.Now(), time.Hour)
+		since, ok := r.Start("g")
+		if got := fmt.Sprint(since, ok, r.CertainFrom("g") >= c.at); got != want {
+			t.Errorf("after %+v: the start, whether there is one, and whether earlier messages need a gap are %s, want %s", c, got, want)
+		}
+	}
+	r.apply(change{group: "lobby", at: 1}, time.Now(), time.Hour)
+	f(change{group: "g", at: 5}, 0, "5 true false")
+	f(change{group: "g", at: 7, after: 100, kind: store.Staying}, 100, "5 false true")
+	f(change{group: "g", at: 9, after: 100}, 100, "9 true true")
+	f(change{group: "g", at: 12, after: 100}, 100, "9 true false")
+	f(change{group: "g", at: 15}, 0, "9 true false") // the revocation has expired
+}

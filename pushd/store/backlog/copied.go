@@ -3,8 +3,10 @@ package backlog
 import (
 	"context"
 
+	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
+	"github.com/pushfleet/pushfleet/pushd/store/surplus"
 )
 
 // copied is what a part has taken from the read copy.
@@ -18,7 +20,7 @@ type copied struct {
 func (r *Reader) readCopy(ctx context.Context, parts []*part) {
 	queries := make([]readcopy.Query, len(parts))
 	for i, p := range parts {
-		queries[i] = readcopy.Query{Subject: p.subject, After: p.at, Count: batchMessages, Bytes: p.bytesMax}
+		queries[i] = readcopy.Query{Subject: p.subject, After: p.at, Count: batchMessages, Bytes: p.bytesMax, Rule: p.rule}
 	}
 	state := &r.log.Info().State
 	for i, result := range r.config.Copy.Read(ctx, queries...) {
@@ -35,14 +37,14 @@ func (r *Reader) readCopy(ctx context.Context, parts []*part) {
 	}
 }
 
-// sizes calls each with the position and size of every message of a subject after a position.
-func (r *Reader) sizes(ctx context.Context, subject string, after uint64, each func(seq uint64, size int)) (err error) {
+// list calls each with every message of a subject after a position. rule is that of readcopy.Query.
+func (r *Reader) list(ctx context.Context, subject string, after uint64, rule surplus.Rule, each func(*store.Message)) (err error) {
 	for left := 1; left > 0; {
-		query := readcopy.Query{Subject: subject, After: after, Count: rangeMessages, Bytes: rangeBytes}
+		query := readcopy.Query{Subject: subject, After: after, Count: rangeMessages, Bytes: rangeBytes, Rule: rule}
 		result := r.config.Copy.Read(ctx, query)[0]
 		for _, m := range result.Messages {
 			after = m.Seq
-			each(m.Seq, len(m.Data))
+			each(&m)
 		}
 		if left = result.Left; left == 0 {
 			after = max(after, result.Upto)
@@ -51,7 +53,7 @@ func (r *Reader) sizes(ctx context.Context, subject string, after uint64, each f
 	for left := uint64(1); left > 0 && err == nil; {
 		left, err = r.client.GetRange(ctx, subject, after, rangeMessages, rangeBytes, func(d streams.Direct) {
 			after = d.Seq
-			each(d.Seq, len(d.Message().Data))
+			each(new(d.Message()))
 		})
 	}
 	return err

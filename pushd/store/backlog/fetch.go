@@ -10,6 +10,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
+	"github.com/pushfleet/pushfleet/pushd/store/surplus"
 )
 
 // Limits of a range read that is not for one response.
@@ -27,6 +28,8 @@ type part struct {
 	toEnd    bool         // the reader wants the messages after upto too, because it does not get them live
 	exact    bool         // upto is store.Ask.Confirmed, so waiting must cover it, and later messages do not matter
 	canceled *atomic.Bool // see store.Ask
+	rule     surplus.Rule // for the read copy; nil until skipThinned has applied the limit
+	hidden   []uint64     // with a rule: the positions of the deleted messages
 
 	at       uint64 // all messages up to here were read
 	messages []store.Message

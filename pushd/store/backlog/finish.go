@@ -29,7 +29,7 @@ func limitsOf(info *jetstream.StreamInfo) limits {
 // finish builds the response from the parts.
 func (r *Reader) finish(ctx context.Context, q *request, l limits) error {
 	got := q.got
-	if q.unsettled {
+	if q.unsettled || r.withholds(q) {
 		*got = store.Batch{From: got.From, More: true}
 		return nil
 	}
@@ -38,6 +38,9 @@ func (r *Reader) finish(ctx context.Context, q *request, l limits) error {
 			return err
 		}
 		if err := r.skipCleared(ctx, p); err != nil {
+			return err
+		}
+		if err := r.skipThinned(ctx, q, p, l); err != nil {
 			return err
 		}
 		if err := r.skipRemoved(ctx, q, p, l); err != nil {
@@ -86,6 +89,13 @@ func (r *Reader) finish(ctx context.Context, q *request, l limits) error {
 	return nil
 }
 
+// withholds reports whether a request has read a message that must wait. The newest of each part decides.
+func (r *Reader) withholds(q *request) bool {
+	return r.config.Withholds != nil && slices.ContainsFunc(q.parts, func(p *part) bool {
+		return len(p.messages) > 0 && r.config.Withholds(&p.messages[len(p.messages)-1])
+	})
+}
+
 // mayHaveLost reports whether a request starts before a recorded loss. A client with a position learns of a restore
 // from answerBeforeRestore instead.
 func (r *Reader) mayHaveLost(q *request) bool {
@@ -97,7 +107,7 @@ func (r *Reader) mayHaveLost(q *request) bool {
 
 // reread replaces the messages of a part by those that the store has now after a position.
 func (r *Reader) reread(ctx context.Context, p *part, after uint64) error {
-	*p = part{subject: p.subject, upto: p.upto, since: p.since, bytesMax: p.bytesMax, exact: p.exact, at: max(after, p.since)}
+	*p = part{subject: p.subject, upto: p.upto, since: p.since, bytesMax: p.bytesMax, exact: p.exact, rule: p.rule, hidden: p.hidden, at: max(after, p.since)}
 	r.readCopy(ctx, []*part{p})
 	if err := r.readRange(ctx, r.currentCache(), p); err != nil {
 		return err
@@ -118,7 +128,7 @@ func (r *Reader) skipRemoved(ctx context.Context, q *request, p *part, l limits)
 		rule = l.count.DeliveryRule()
 		unchecked = true
 	}
-	if unchecked && p.waiting > int64(rule.KeepAt(oldest)) {
+	if unchecked && p.rule == nil && p.waiting > int64(rule.KeepAt(oldest)) {
 		kept, err := r.keptAfter(ctx, p.subject, start-1, rule)
 		if err != nil {
 			return err
@@ -145,9 +155,11 @@ func (r *Reader) limitBytes(ctx context.Context, q *request, p *part) (err error
 	if len(p.messages) > 0 { // the copy may have earlier ones that the log has displaced
 		after = p.messages[0].Seq - 1
 	}
-	err = r.sizes(ctx, p.subject, after, func(seq uint64, size int) {
-		total += size
-		sizes, seqs = append(sizes, size), append(seqs, seq)
+	err = r.list(ctx, p.subject, after, p.rule, func(m *store.Message) {
+		if !r.config.Deletions.Hides(m) {
+			total += len(m.Data)
+			sizes, seqs = append(sizes, len(m.Data)), append(seqs, m.Seq)
+		}
 	})
 	if err != nil {
 		return err
@@ -168,6 +180,11 @@ func (r *Reader) limitBytes(ctx context.Context, q *request, p *part) (err error
 
 // limitCount leaves out the oldest messages of a backlog that exceeds inbox.messages_max.
 func (r *Reader) limitCount(q *request, p *part, limit provision.CountLimit) {
+	if p.rule != nil { // dropHidden takes the hidden messages of this response out of the count
+		read, _ := slices.BinarySearch(p.hidden, p.last+1)
+		q.got.Waiting += p.waiting - int64(len(p.hidden[read:]))
+		return
+	}
 	q.got.Waiting += min(p.waiting, limit.Current)
 	q.got.Missed = q.got.Missed || limit.Exceeded(q.got.From, p.waiting)
 	over := p.waiting - limit.Current

@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
-	"github.com/pushfleet/pushfleet/pushd/store/provision"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
@@ -58,16 +57,6 @@ func (r *Reader) dropHidden(got *store.Batch) {
 	got.Passed = got.Messages[read-1].Seq
 	got.Messages = slices.DeleteFunc(slices.Clone(got.Messages), hidden)
 	got.Waiting -= int64(read - len(got.Messages))
-}
-
-// LastDisplaced returns the position of a subject's newest message that is beyond inbox.messages_max, or 0.
-func (r *Reader) LastDisplaced(ctx context.Context, subject string) (uint64, error) {
-	var positions []uint64
-	err := r.sizes(ctx, subject, 0, func(seq uint64, _ int) { positions = append(positions, seq) })
-	if over := int64(len(positions)) - provision.CountLimitOf(r.log.Info()).Current; over > 0 {
-		return positions[over-1], err
-	}
-	return 0, err
 }
 
 // Count returns how many messages some users have in all, whether acknowledged or not.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 
+	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/provision"
 	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
@@ -19,7 +20,7 @@ type kept struct {
 // keptAfter lists the messages of a subject after a position to find where the surplus ends.
 func (r *Reader) keptAfter(ctx context.Context, subject string, after uint64, rule surplus.Rule) (kept, error) {
 	var positions []uint64
-	err := r.sizes(ctx, subject, after, func(seq uint64, _ int) { positions = append(positions, seq) })
+	err := r.list(ctx, subject, after, nil, func(m *store.Message) { positions = append(positions, m.Seq) })
 	positions = rule.Kept(positions)
 	if len(positions) == 0 {
 		return kept{}, err
@@ -56,6 +57,9 @@ func (r *Reader) keptOf(ctx context.Context, users []string, rule surplus.Rule) 
 			_, k.oldest, err = r.client.GetFromLeader(ctx, streams.Messages, streams.NextOf(subjects[i], 0))
 		}
 		all[unanswered[i]] = k
+	}
+	if err == nil {
+		err = r.recount(ctx, all, rule)
 	}
 	return all, err
 }

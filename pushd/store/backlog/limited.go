@@ -79,36 +79,39 @@ func (r *Reader) allow(ctx context.Context, p limitedPart, since uint64) error {
 // client gets a gap.
 func (r *Reader) applyAdmissions(ctx context.Context, p limitedPart, records map[string]*admissions.Record) error {
 	followed := p.since != notAdmitted
-	var unsure *admissions.Record
+	var certain uint64 // before this position, a user may have been in the group without the right to read that now
+	unsettled := false
 	for _, user := range p.request.Users {
 		record := records[user]
 		if _, ok := record.Start(p.group); !ok && !followed {
 			r.config.Admissions.Repair(user, record, p.group, p.upto)
 		}
-		since, ok := record.Start(p.group)
-		if !ok {
-			continue
+		since, admitted := record.Start(p.group)
+		if admitted {
+			if err := r.allow(ctx, p, since); err != nil {
+				return err
+			}
+			unsettled = unsettled || p.at < record.Complete && r.now().Sub(time.UnixMilli(record.CompleteAt)).Abs() < admissions.SettleTime
 		}
-		if err := r.allow(ctx, p, since); err != nil {
-			return err
-		}
-		if p.at < record.Complete {
-			unsure = record
+		_, known := record.Groups[p.group]
+		if r.config.Admissions.WasMoved(user, p.group) {
+			certain = notAdmitted
+		} else if known || !followed {
+			certain = max(certain, record.CertainFrom(p.group))
 		}
 	}
-	if p.since == notAdmitted { // all users of the connection are in other shards
+	if p.since == notAdmitted { // the users' admissions have ended, or are in other shards
 		p.since = p.upto
 	}
 	withheld := false
-	if unsure != nil && p.at < p.since {
-		_, err := r.client.GetRange(ctx, p.subject, p.at, 1, batchBytes, func(d streams.Direct) { withheld = withheld || d.Seq <= min(p.since, unsure.Complete) })
+	if upto := min(p.since, certain); p.at < upto {
+		_, next, err := r.client.GetFromLeader(ctx, streams.Messages, streams.NextOf(p.subject, p.at)) // a replica may lack it
 		if err != nil {
 			return err
 		}
+		withheld = next != 0 && next <= upto
 	}
-	if withheld && r.now().Sub(time.UnixMilli(unsure.CompleteAt)).Abs() < admissions.SettleTime {
-		p.request.unsettled = true
-	}
+	p.request.unsettled = p.request.unsettled || withheld && unsettled
 	p.request.got.Missed = p.request.got.Missed || withheld
 	p.at = max(p.at, p.since)
 	return nil

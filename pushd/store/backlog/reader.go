@@ -48,6 +48,8 @@ type Config struct {
 	Copy            *readcopy.Copy
 	Admissions      *admissions.Table
 	Deletions       deletion.Record // may be nil
+	// Withholds reports whether a message must wait, because the node may lack a revocation. It may be nil.
+	Withholds func(*store.Message) bool
 }
 
 // Reader answers requests for stored messages while Run runs. Its methods may be called from any goroutine.

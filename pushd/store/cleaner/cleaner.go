@@ -17,6 +17,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/internal/text/units"
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 	"github.com/pushfleet/pushfleet/pushd/store/msglog"
 	"github.com/pushfleet/pushfleet/pushd/store/provision"
 	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
@@ -35,11 +36,12 @@ var errInterrupted = errors.New("the store was paused, replaced or reconnected")
 
 // Cleaner cleans one shard while Run runs. Its methods may be called from any goroutine.
 type Cleaner struct {
-	client *streams.Client
-	log    *msglog.Log
-	copy   *readcopy.Copy
-	wake   chan struct{}
-	turn   chan struct{} // held during a pass
+	client    *streams.Client
+	log       *msglog.Log
+	copy      *readcopy.Copy
+	deletions deletion.Record
+	wake      chan struct{}
+	turn      chan struct{} // held during a pass
 
 	written  atomic.Int64 // bytes that no pass has searched
 	found    atomic.Int64 // bytes of surplus that a pass has found, and not deleted yet
@@ -48,8 +50,8 @@ type Cleaner struct {
 }
 
 // New returns a Cleaner.
-func New(client *streams.Client, log *msglog.Log, readCopy *readcopy.Copy) *Cleaner {
-	return &Cleaner{client: client, log: log, copy: readCopy, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+func New(client *streams.Client, log *msglog.Log, readCopy *readcopy.Copy, deletions deletion.Record) *Cleaner {
+	return &Cleaner{client: client, log: log, copy: readCopy, deletions: deletions, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
 }
 
 // Wake must be called after each poll of the log's state. It does not wait.
@@ -182,5 +184,5 @@ func (c *Cleaner) search(ctx context.Context, info *jetstream.StreamInfo, rule s
 			return found, err
 		}
 	}
-	return ScanSurplus(ctx, c.client, info, rule, upto)
+	return ScanSurplus(ctx, c.client, c.deletions, info, rule, upto)
 }

@@ -6,6 +6,8 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 	"github.com/pushfleet/pushfleet/pushd/store/surplus"
 )
@@ -13,12 +15,13 @@ import (
 // scanPositions is the length of the ranges in which ScanSurplus reads the log, the newest range first.
 const scanPositions = 1 << 17
 
-// ScanSurplus is readcopy.Copy.Surplus for a node without a copy. It reads the headers of the whole log. It ignores
-// the messages of an unfinished restore, which must not displace their originals.
-func ScanSurplus(ctx context.Context, client *streams.Client, info *jetstream.StreamInfo, rule surplus.Rule, upto uint64) (surplus.List, error) {
+// ScanSurplus is readcopy.Copy.Surplus for a node without a copy. It reads the whole log, or only its headers if
+// nothing is deleted. It ignores the messages of an unfinished restore, which must not displace their originals.
+func ScanSurplus(ctx context.Context, client *streams.Client, deletions deletion.Record, info *jetstream.StreamInfo, rule surplus.Rule, upto uint64) (surplus.List, error) {
 	type header struct {
 		subject string
 		surplus.Message
+		hidden bool
 	}
 	starts, err := rangeStarts(ctx, client, upto)
 	if err != nil {
@@ -26,11 +29,14 @@ func ScanSurplus(ctx context.Context, client *streams.Client, info *jetstream.St
 	}
 	search := surplus.NewSearch(rule, nil)
 	restoredUpto := streams.RestoredOf(info).Upto
+	noData := deletions.Latest() == 0
 	for _, start := range slices.Backward(starts) {
 		var headers []header
-		err := client.Scan(ctx, streams.Range{Stream: streams.Messages, After: start - 1, Upto: upto, NoData: true}, func(r *streams.Record) error {
+		err := client.Scan(ctx, streams.Range{Stream: streams.Messages, After: start - 1, Upto: upto, NoData: noData}, func(r *streams.Record) error {
 			if r.Seq <= restoredUpto || len(r.Header[streams.HeaderRestored]) == 0 {
-				headers = append(headers, header{r.Subject, surplus.Message{Seq: r.Seq, Size: r.Size()}})
+				m := store.Message{Time: streams.FirstStored(r.Header, r.Time).UnixMilli()}
+				hidden := !noData && streams.ReadMessage(&m, r.Subject, r.Header, r.Data) && deletions.Hides(&m)
+				headers = append(headers, header{r.Subject, surplus.Message{Seq: r.Seq, Size: r.Size()}, hidden})
 			}
 			return nil
 		})
@@ -38,7 +44,7 @@ func ScanSurplus(ctx context.Context, client *streams.Client, info *jetstream.St
 			return nil, err
 		}
 		for _, h := range slices.Backward(headers) {
-			search.Add(h.subject, h.Message)
+			search.Add(h.subject, h.Message, h.hidden)
 		}
 		upto = start - 1
 	}

@@ -5,12 +5,20 @@
 // each replica overwrites them (package maintenance).
 package deletion
 
-import "github.com/pushfleet/pushfleet/pushd/store"
+import (
+	"slices"
+	"strings"
 
-// Record is the deletions that a node knows. Its methods may be called from any goroutine, and do not wait.
+	"github.com/pushfleet/pushfleet/pushd/store"
+)
+
+// Record is the deletions and revocations that a node knows. Its methods may be called from any goroutine, and do not wait.
 type Record interface {
+	store.Rights
 	// Hides reports whether a message is deleted. A message without a Time counts as older than all deletions.
 	Hides(*store.Message) bool
+	// DeletedAt returns when a message was deleted, in ms since 1970, or 0.
+	DeletedAt(*store.Message) int64
 	// Cleared returns the Time up to which all messages of a name are deleted, or 0.
 	Cleared(group bool, name []byte) int64
 	// ErasedAt returns when a user was erased, in ms since 1970, or 0.
@@ -27,14 +35,26 @@ type Record interface {
 	Targets(after int64) Targets
 }
 
+// Users are the users of an erasure: those with the names, which are sorted, or else those with the prefix.
+type Users struct {
+	Names  []string
+	Prefix string
+}
+
+// Has reports whether a user is one of them.
+func (u Users) Has(user string) bool {
+	_, listed := slices.BinarySearch(u.Names, user)
+	return listed || u.Prefix != "" && strings.HasPrefix(user, u.Prefix)
+}
+
 // Window is how late, in µs, a deletion may reach a node and still cause a sweep of its own.
 const Window = 12 * 3600e6
 
 // Targets describes some deletions by hashes.
 type Targets struct {
 	Keys     []Key // of messages
-	Users    []Key // the NameKey of each erased user
-	Prefixes []int // the lengths of the deleted prefixes
+	Users    []Key // of the erased users; see AppendUserKeys
+	Prefixes []int // the lengths of the deleted and erased prefixes
 	Oldest   int64 // the time of the earliest deletion, in µs since 1970; 0 if there is none
 }
 
@@ -63,11 +83,14 @@ func OrNone(r Record) Record {
 
 type none struct{}
 
-func (none) Hides(*store.Message) bool     { return false }
-func (none) Cleared(bool, []byte) int64    { return 0 }
-func (none) ErasedAt(string) int64         { return 0 }
-func (none) Displaced(bool, []byte) uint64 { return 0 }
-func (none) Front(first uint64) uint64     { return first }
-func (none) Latest() int64                 { return 0 }
-func (none) Digest(int64) uint64           { return 0 }
-func (none) Targets(int64) Targets         { return Targets{} }
+func (none) Hides(*store.Message) bool        { return false }
+func (none) DeletedAt(*store.Message) int64   { return 0 }
+func (none) RightsEnded(string, string) int64 { return 0 }
+func (none) LastMoved(string, string) int64   { return 0 }
+func (none) Cleared(bool, []byte) int64       { return 0 }
+func (none) ErasedAt(string) int64            { return 0 }
+func (none) Displaced(bool, []byte) uint64    { return 0 }
+func (none) Front(first uint64) uint64        { return first }
+func (none) Latest() int64                    { return 0 }
+func (none) Digest(int64) uint64              { return 0 }
+func (none) Targets(int64) Targets            { return Targets{} }

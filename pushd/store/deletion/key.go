@@ -22,8 +22,19 @@ func IDKey(group bool, name, id uint64) Key {
 	return keyOf(1, name, id)
 }
 
-// SenderKey stands for the messages to groups that have a value in the field from.
-func SenderKey(from uint64) Key { return keyOf(3, from, 0) }
+// SenderKey stands for the messages to groups, or to users, that have a value in the field from.
+func SenderKey(group bool, from uint64) Key {
+	if group {
+		return keyOf(3, from, 0)
+	}
+	return keyOf(5, from, 0)
+}
+
+// UserPrefixKey stands for all records of the users with a prefix.
+func UserPrefixKey(prefix uint64) Key { return keyOf(6, prefix, 0) }
+
+// SenderPrefixKey stands for the messages whose field from has a prefix.
+func SenderPrefixKey(prefix uint64) Key { return keyOf(7, prefix, 0) }
 
 // PrefixKey stands for the messages to all names with a prefix.
 func PrefixKey(prefix uint64) Key { return keyOf(4, prefix, 0) }
@@ -31,16 +42,30 @@ func PrefixKey(prefix uint64) Key { return keyOf(4, prefix, 0) }
 // AppendKeys appends the keys of a message, including those of the prefixes with some lengths.
 func AppendKeys(keys []Key, m *store.Message, prefixes []int) []Key {
 	name, f := store.Hash(m.To), FieldsOf(m.Data)
-	keys = append(keys, NameKey(m.Group, name))
+	if m.Group {
+		keys = append(keys, NameKey(true, name))
+	} else {
+		keys = AppendUserKeys(keys, m.To, prefixes)
+	}
 	if len(f.ID) > 0 {
 		keys = append(keys, IDKey(m.Group, name, store.Hash(f.ID)))
 	}
-	if m.Group && len(f.From) > 0 {
-		keys = append(keys, SenderKey(store.Hash(f.From)))
+	if len(f.From) > 0 {
+		keys = append(keys, SenderKey(m.Group, store.Hash(f.From)))
 	}
-	for _, n := range prefixes {
-		if n <= len(m.To) {
-			keys = append(keys, PrefixKey(store.Hash(m.To[:n])))
+	keys = appendPrefixKeys(keys, SenderPrefixKey, f.From, prefixes)
+	return appendPrefixKeys(keys, PrefixKey, m.To, prefixes)
+}
+
+// AppendUserKeys appends the keys by which an erasure deletes the records of a user.
+func AppendUserKeys(keys []Key, user []byte, prefixes []int) []Key {
+	return appendPrefixKeys(append(keys, NameKey(false, store.Hash(user))), UserPrefixKey, user, prefixes)
+}
+
+func appendPrefixKeys(keys []Key, key func(prefix uint64) Key, name []byte, lengths []int) []Key {
+	for _, n := range lengths {
+		if n <= len(name) {
+			keys = append(keys, key(store.Hash(name[:n])))
 		}
 	}
 	return keys

@@ -51,6 +51,8 @@ type Config struct {
 	Copy      readcopy.Config
 	Events    store.Events
 	Deletions deletion.Record // may be nil
+	// Withholds is backlog.Config.Withholds, and also applies to new messages. It may be nil.
+	Withholds func(*store.Message) bool
 
 	// See feed.Config.
 	Node    string
@@ -108,6 +110,7 @@ type Inbox struct {
 
 	config Config
 	sizes  atomic.Pointer[Sizes]
+	life   context.Context // ends with Close
 	stop   context.CancelFunc
 	tasks  sync.WaitGroup
 }
@@ -153,6 +156,7 @@ func assemble(c Config, gateway bool) (*Inbox, error) {
 		return nil, fmt.Errorf("inbox: %w", err)
 	}
 	c.Deletions = deletion.OrNone(c.Deletions)
+	c.Copy.Deletions = c.Deletions
 	b := &Inbox{Client: client, config: c}
 	c.Provision.PauseWrites = func(ctx context.Context, change func(context.Context)) { b.Writer.PauseWrites(ctx, change) }
 	c.Provision.Gateway = gateway
@@ -160,16 +164,16 @@ func assemble(c Config, gateway bool) (*Inbox, error) {
 	b.Log = msglog.New(client, b.Provisioner, msglog.Config{Arrived: b.arrived, From: c.From, Since: c.Since, Losses: c.Losses,
 		Rewound: b.rewound, Restored: b.restored, Damaged: c.Refetch, Polled: b.polled, Read: b.read})
 	b.Copy = readcopy.New(client, b.Log, c.Copy, c.otherStoreNodes)
-	b.Cleaner = cleaner.New(client, b.Log, b.Copy)
+	b.Cleaner = cleaner.New(client, b.Log, b.Copy, c.Deletions)
 	b.Acks = acks.New(client, b.Log, acks.Reports{Acked: c.Acked, Wanted: c.WantsAcks, Read: func(a store.Ask) bool { return b.Backlog.Read(a) }})
-	b.Admissions = admissions.New(client, b.Log.Paused)
+	b.Admissions = admissions.New(client, c.Deletions, b.Log.Paused)
 	b.Backlog = backlog.New(client, b.Log, b.Acks, backlog.Config{Parked: c.Parked, Evicted: c.Evicted, Belongs: c.Belongs,
-		OtherStoreNodes: c.otherStoreNodes, Copy: b.Copy, Admissions: b.Admissions, Deletions: c.Deletions})
+		OtherStoreNodes: c.otherStoreNodes, Copy: b.Copy, Admissions: b.Admissions, Deletions: c.Deletions, Withholds: c.Withholds})
 	b.Reminders = reminder.NewRecords(client, b.Acks, c.Belongs)
 	b.Writer = msglog.NewWriter(client, msglog.WriterConfig{Ready: b.Log.Ready, Wrote: c.Wrote, Settled: c.Events.Settled,
 		Remind: b.Reminders.Add, Peers: c.Peers, Gateway: gateway})
 	b.Maintenance = maintenance.New(client, b.Acks, maintenance.Config{Node: c.Node, Belongs: c.Belongs, Raising: b.Provisioner.Raising,
-		SurplusBefore: b.Backlog.SurplusBefore, LastDisplaced: b.Backlog.LastDisplaced, Deletions: c.Deletions, Copy: b.Copy,
+		SurplusBefore: b.Backlog.SurplusBefore, LastDisplaced: b.Backlog.LastDisplaced, Hidden: b.Backlog.Hidden, Deletions: c.Deletions, Copy: b.Copy,
 		Spread: func(ctx context.Context, user string) bool { return b.Feed.Spread(ctx, user) }})
 	return b, nil
 }
@@ -177,7 +181,7 @@ func assemble(c Config, gateway bool) (*Inbox, error) {
 // Start starts the goroutines that Close ends. The store need not be available yet.
 func (b *Inbox) Start() error {
 	ctx, stop := context.WithCancel(context.Background())
-	b.stop = stop
+	b.life, b.stop = ctx, stop
 	err := errors.Join(b.Cleaner.Serve(ctx), b.Writer.Start(ctx, &b.tasks), b.Feed.Start(ctx, &b.tasks),
 		b.Backlog.ServeDigest(ctx, b.config.Node), b.Copy.Serve(ctx, b.config.Node))
 	if err != nil {
@@ -204,6 +208,13 @@ func (b *Inbox) Close() {
 
 func (b *Inbox) arrived(m *store.Message) {
 	b.Acks.NoteMessage(m)
+	for b.config.Withholds != nil && b.config.Withholds(m) {
+		if b.life.Err() != nil {
+			m.AfterHole = true
+			break
+		}
+		streams.Sleep(b.life, streams.ReadyPoll)
+	}
 	if m.AfterHole || !b.config.Deletions.Hides(m) { // the node may lag; a hole makes the receivers read from the store
 		b.config.Events.Arrived(m)
 	}

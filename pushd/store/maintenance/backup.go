@@ -132,7 +132,7 @@ func (op *Operator) surplusOf(ctx context.Context, info *jetstream.StreamInfo) (
 			return found, nil
 		}
 	}
-	return cleaner.ScanSurplus(ctx, op.client, info, limit.Rule(), info.State.LastSeq)
+	return cleaner.ScanSurplus(ctx, op.client, op.config.Deletions, info, limit.Rule(), info.State.LastSeq)
 }
 
 // scanSide calls each with the records of a side stream and their users or keys.

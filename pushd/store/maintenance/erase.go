@@ -3,17 +3,22 @@ package maintenance
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
+	"strings"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/admissions"
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
-// unfollowsTogether limits the users whose follows end at the same time.
-const unfollowsTogether = 64
+const (
+	unfollowsTogether = 64   // users whose follows end at the same time
+	erasedTogether    = 1000 // users whose records are looked up together
+)
 
 // Recipients knows the records of jobs that list users.
 type Recipients struct {
@@ -21,11 +26,17 @@ type Recipients struct {
 	Of func(key string, record []byte) []string
 	// Without returns the record without some users, or nil if it lists none of them.
 	Without func(key string, record []byte, erased func(user string) bool) []byte
+	// IsPayload reports whether a record is the message of a job. It may be nil.
+	IsPayload func(key string) bool
+}
+
+func (r Recipients) isPayload(stream, subject string) bool {
+	return stream == streams.Jobs && r.IsPayload != nil && r.IsPayload(strings.TrimPrefix(subject, streams.JobPrefix))
 }
 
 // Erase ends the follows of users, deletes their acknowledgements and admissions, and takes them out of all jobs. It
 // returns the number of follows. The users' messages, and the bytes on the disks, are left to Sweep.
-func (op *Operator) Erase(ctx context.Context, users []string, jobs Recipients) (follows int, err error) {
+func (op *Operator) Erase(ctx context.Context, who deletion.Users, jobs Recipients) (follows int, err error) {
 	info, err := op.client.LeaderInfo(ctx, streams.Messages)
 	if err == nil {
 		err = streams.PauseOf(info)
@@ -33,22 +44,51 @@ func (op *Operator) Erase(ctx context.Context, users []string, jobs Recipients) 
 	if err != nil {
 		return 0, err
 	}
-	users = slices.Sorted(slices.Values(users))
-	erased := func(user string) bool {
-		_, found := slices.BinarySearch(users, user)
-		return found
-	}
 	err = op.scanSide(ctx, streams.Jobs, streams.JobPrefix, func(key string, data []byte) error {
-		_, err := op.rewriteJob(ctx, key, data, func(data []byte) []byte { return jobs.Without(key, data, erased) })
+		_, err := op.rewriteJob(ctx, key, data, func(data []byte) []byte { return jobs.Without(key, data, who.Has) })
 		return err
 	})
 	if err != nil {
 		return 0, err
 	}
-	if follows, err = op.endFollows(ctx, users); err != nil {
+	users, err := op.namesOf(ctx, who)
+	if err != nil {
 		return 0, err
 	}
-	return follows, op.deleteAcks(ctx, users)
+	for some := range slices.Chunk(users, erasedTogether) {
+		n, err := op.endFollows(ctx, some)
+		if err == nil {
+			err = op.deleteAcks(ctx, some)
+		}
+		if err != nil {
+			return 0, err
+		}
+		follows += n
+	}
+	return follows, nil
+}
+
+// namesOf returns the listed users, or those with the prefix who have follows, acknowledgements or admissions.
+func (op *Operator) namesOf(ctx context.Context, who deletion.Users) ([]string, error) {
+	if who.Prefix == "" {
+		return who.Names, nil
+	}
+	found := map[string]bool{}
+	for _, side := range sideStreams {
+		if side.name == streams.Jobs {
+			continue
+		}
+		err := op.scanSide(ctx, side.name, side.prefix, func(name string, _ []byte) error {
+			if user := store.UserOf(name); who.Has(user) {
+				found[user] = true
+			}
+			return nil
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
+	return slices.Collect(maps.Keys(found)), nil
 }
 
 // newest calls each with the index, data and position of those subjects that have a record.

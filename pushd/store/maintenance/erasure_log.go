@@ -24,14 +24,22 @@ type erasure struct {
 	After map[string]uint64 `json:"after,omitempty"` // by stream: a position that was written after the deletions
 
 	// Rules are pairs of a deletion.Key and a position. Stream has no record with that key up to there any more.
-	Stream   string      `json:"stream,omitempty"`
-	Rules    [][2]uint64 `json:"rules,omitempty"`
-	Prefixes []int       `json:"prefixes,omitempty"` // see deletion.Targets
-	Swept    *Mark       `json:"swept,omitempty"`    // set in the last entry of a sweep
+	Stream   string       `json:"stream,omitempty"`
+	Rules    [][2]uint64  `json:"rules,omitempty"`
+	Prefixes []int        `json:"prefixes,omitempty"` // see deletion.Targets
+	Payloads *jobPayloads `json:"payloads,omitempty"`
+	Swept    *Mark        `json:"swept,omitempty"` // set in the last entry of a sweep
 
 	// Release 0.8.0 has written these fields instead, for one user.
 	User []byte            `json:"user,omitempty"` // SHA-256 of the name as it is written in a subject
 	Upto map[string]uint64 `json:"upto,omitempty"` // by stream: the user's records up to here are deleted
+}
+
+// jobPayloads says which messages of jobs are gone from their stream. A job drops its message when it ends, so a sweep
+// cannot tell whether a back end has deleted that message too.
+type jobPayloads struct {
+	Upto   uint64   `json:"upto"`
+	Except []uint64 `json:"except,omitempty"`
 }
 
 // onePosition is the key of a rule that covers only the record at its position.
@@ -101,6 +109,7 @@ type coverage struct {
 	upto      map[streamKey]uint64
 	positions map[uint64]bool // of messages
 	prefixes  []int
+	payloads  jobPayloads
 	users     map[streamUser]uint64
 }
 
@@ -122,6 +131,9 @@ func (c *coverage) add(e *erasure) {
 			c.upto[k] = max(c.upto[k], rule[1])
 		}
 	}
+	if e.Payloads != nil && e.Payloads.Upto >= c.payloads.Upto {
+		c.payloads = *e.Payloads
+	}
 	c.prefixes = slices.Compact(slices.Sorted(slices.Values(append(c.prefixes, e.Prefixes...))))
 	if len(e.User) == sha256.Size {
 		for stream, seq := range e.Upto {
@@ -133,8 +145,13 @@ func (c *coverage) add(e *erasure) {
 
 func (c *coverage) covers(stream string, seq uint64, subject, payload []byte) bool {
 	hasKey := func(key deletion.Key) bool { return seq <= c.upto[streamKey{stream, key}] }
+	var keys [8]deletion.Key
 	isErased := func(user string) bool {
-		return hasKey(userKey(user)) || len(c.users) > 0 && seq <= c.users[streamUser{stream, sha256.Sum256(streams.AppendName(nil, []byte(user)))}]
+		return slices.ContainsFunc(deletion.AppendUserKeys(keys[:0], []byte(user), c.prefixes), hasKey) ||
+			len(c.users) > 0 && seq <= c.users[streamUser{stream, sha256.Sum256(streams.AppendName(nil, []byte(user)))}]
+	}
+	if c.jobs.isPayload(stream, string(subject)) {
+		return seq <= c.payloads.Upto && !slices.Contains(c.payloads.Except, seq)
 	}
 	if stream != streams.Messages {
 		return slices.ContainsFunc(usersOf(stream, string(subject), payload, c.jobs), isErased)
@@ -143,12 +160,9 @@ func (c *coverage) covers(stream string, seq uint64, subject, payload []byte) bo
 	if !streams.ReadMessage(&m, string(subject), nil, payload) {
 		return false
 	}
-	var keys [8]deletion.Key
 	return c.positions[seq] || slices.ContainsFunc(deletion.AppendKeys(keys[:0], &m, c.prefixes), hasKey) ||
 		len(c.users) > 0 && bytes.HasPrefix(subject, []byte(streams.UserPrefix)) && isErased(string(m.To))
 }
-
-func userKey(user string) deletion.Key { return deletion.NameKey(false, store.Hash([]byte(user))) }
 
 // usersOf returns the users whom a record of a side stream names.
 func usersOf(stream, subject string, data []byte, jobs Recipients) []string {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/acks"
 	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
@@ -31,8 +32,10 @@ type Config struct {
 	SurplusBefore func(ctx context.Context, users []string) (map[string]uint64, error)
 	// LastDisplaced is backlog.Reader.LastDisplaced.
 	LastDisplaced func(ctx context.Context, subject string) (uint64, error)
-	Deletions     deletion.Record // may be nil
-	Copy          *readcopy.Copy
+	// Hidden is backlog.Reader.Hidden.
+	Hidden    func(ctx context.Context, subject string, each func(*store.Message)) error
+	Deletions deletion.Record // may be nil
+	Copy      *readcopy.Copy
 }
 
 // Operator runs the tasks. Its methods may be called from any goroutine.

@@ -85,8 +85,9 @@ type sweep struct {
 	cleared   map[string]uint64 // by subject: the newest message that was deleted with all earlier ones
 	thinned   map[string]bool   // the subjects that lose other messages
 
-	rules map[string][][2]uint64 // by stream; see erasure
-	after map[string]uint64
+	rules    map[string][][2]uint64 // by stream; see erasure
+	after    map[string]uint64
+	payloads *jobPayloads
 }
 
 // bounds has, for each key, the position before the first record with that key that stays. A replica may overwrite
@@ -190,6 +191,29 @@ func (s *sweep) noteGaps(ctx context.Context) error {
 	return s.note(ctx, notes)
 }
 
+// Thin deletes the hidden messages of one user or group at once, because an external NATS counts them against its limit.
+// It leaves the log's first record, and the messages that have a reminder, to the next sweep.
+func (op *Operator) Thin(ctx context.Context, group bool, name string, note func(context.Context, deletion.Notes) error) (err error) {
+	subject := streams.MessageSubject(group, []byte(name))
+	s := sweep{op: op, record: op.config.Deletions, note: note, thinned: map[string]bool{subject: true}}
+	if s.info, err = op.client.LeaderInfo(ctx, streams.Messages); err != nil {
+		return err
+	}
+	var positions []uint64
+	err = op.config.Hidden(ctx, subject, func(m *store.Message) {
+		if m.Seq > s.info.State.FirstSeq && !deletion.FieldsOf(m.Data).AckTimeout {
+			positions = append(positions, m.Seq)
+		}
+	})
+	if err != nil || len(positions) == 0 {
+		return err
+	}
+	if err := s.noteGaps(ctx); err != nil {
+		return err
+	}
+	return op.client.Delete(ctx, streams.Messages, positions)
+}
+
 func (s *sweep) deleteMessages(ctx context.Context) (err error) {
 	err = s.checkLog(ctx)
 	for rest := s.hidden; err == nil && len(rest) > 0; {
@@ -206,7 +230,7 @@ func (s *sweep) deleteMessages(ctx context.Context) (err error) {
 
 func (s *sweep) sweepSides(ctx context.Context) error {
 	for _, side := range sideStreams {
-		if len(s.targets.Users) > 0 || side.name == streams.Jobs && len(s.reminders) > 0 {
+		if len(s.targets.Users) > 0 || side.name == streams.Jobs {
 			if err := s.sweepSide(ctx, side.name, side.prefix); err != nil {
 				return err
 			}
@@ -223,11 +247,15 @@ func (s *sweep) sweepSide(ctx context.Context, stream, prefix string) error {
 	}
 	b := newBounds(s.targets.Users, info.State.LastSeq)
 	var stale []uint64
+	var keys []deletion.Key
+	payloads := jobPayloads{Upto: info.State.LastSeq}
 	err = s.op.client.Scan(ctx, streams.Range{Stream: stream, Upto: info.State.LastSeq}, func(r *streams.Record) (err error) {
 		users := usersOf(stream, r.Subject, r.Data, s.jobs)
 		erased := func(user string) bool { return r.Time.UnixMilli() <= s.record.ErasedAt(user) }
 		gone := true
 		switch {
+		case s.jobs.isPayload(stream, r.Subject):
+			payloads.Except = append(payloads.Except, r.Seq)
 		case len(users) == 0:
 		case stream == streams.Jobs:
 			gone, err = s.leaveJob(ctx, strings.TrimPrefix(r.Subject, prefix), r.Data, erased)
@@ -239,7 +267,10 @@ func (s *sweep) sweepSide(ctx context.Context, stream, prefix string) error {
 			gone = false
 		}
 		for i := 0; !gone && i < len(users); i++ {
-			b.keep(userKey(users[i]), r.Seq)
+			keys = deletion.AppendUserKeys(keys[:0], []byte(users[i]), s.targets.Prefixes)
+			for _, key := range keys {
+				b.keep(key, r.Seq)
+			}
 		}
 		return err
 	})
@@ -248,6 +279,9 @@ func (s *sweep) sweepSide(ctx context.Context, stream, prefix string) error {
 	}
 	if err == nil {
 		s.addRules(stream, b)
+		if stream == streams.Jobs {
+			s.payloads = &payloads
+		}
 		s.after[stream], err = s.op.client.Append(ctx, prefix+streams.Blank, nil)
 	}
 	return err
@@ -268,7 +302,7 @@ func (s *sweep) log(ctx context.Context) error {
 			entries = append(entries, erasure{After: s.after, Stream: stream, Rules: rules, Prefixes: s.targets.Prefixes})
 		}
 	}
-	for _, e := range append(entries, erasure{After: s.after, Swept: &s.mark}) {
+	for _, e := range append(entries, erasure{After: s.after, Payloads: s.payloads, Swept: &s.mark}) {
 		if err := s.op.logErasure(ctx, &e); err != nil {
 			return err
 		}

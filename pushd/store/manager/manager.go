@@ -51,6 +51,7 @@ type Config struct {
 type Hooks struct {
 	Events    store.Events
 	Deletions deletion.Record
+	Withholds func(*store.Message) bool // see inbox.Config
 	Wrote     func(data []byte, r store.WriteResult)
 	Evicted   func(user string)
 	Parked    func(user string, m *store.Message)
@@ -179,7 +180,7 @@ func (r *Manager) open(ctx context.Context, e engine.Shard, storeNode bool, read
 		Provision: provision.Config{Authority: r.retentionAuthority, Fleet: fleet, Evicted: evicted,
 			Outgrown:   func() bool { return copies == 1 && e.Together(conn) },
 			Generation: r.generation},
-		Copy: readCopy, Events: hooks.Events, Deletions: hooks.Deletions, Node: r.c.Node.Name, Peers: r.peers(e), Reaches: r.c.Fleet.Reaches, Joined: hooks.Joined,
+		Copy: readCopy, Events: hooks.Events, Deletions: hooks.Deletions, Withholds: hooks.Withholds, Node: r.c.Node.Name, Peers: r.peers(e), Reaches: r.c.Fleet.Reaches, Joined: hooks.Joined,
 		From: r.last.Load(), Since: r.since, Losses: &r.losses, Rewound: hooks.Rewound, Refetch: hooks.Restored, Wrote: hooks.Wrote,
 		Acked: r.reportAck, WantsAcks: hooks.WantsAcks, Parked: hooks.Parked, Evicted: hooks.Evicted, Belongs: r.c.Belongs, CountsExpired: func() bool { return r.firstStore(e) },
 	})

@@ -32,7 +32,7 @@ func (s *simulatedStore) beginPass() simulatedPass {
 	search := surplus.NewSearch(rule, s.cleaned)
 	for subject, positions := range s.copied {
 		for _, seq := range slices.Backward(positions) {
-			search.Add(subject, surplus.Message{Seq: seq})
+			search.Add(subject, surplus.Message{Seq: seq}, false)
 		}
 	}
 	return simulatedPass{search.Result(), rule.Until(s.info.State.LastSeq)}

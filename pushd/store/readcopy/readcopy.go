@@ -22,6 +22,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 	"github.com/pushfleet/pushfleet/pushd/store/msglog"
 	"github.com/pushfleet/pushfleet/pushd/store/provision"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
@@ -38,6 +39,8 @@ type Config struct {
 	Dir string
 	// Erased is the last entry of the log of erasures that the replica has applied.
 	Erased uint64
+	// Deletions keeps deleted messages from making others surplus. It may be nil.
+	Deletions deletion.Record
 
 	// For tests. Zero values stand for the usual ones.
 	SegmentBytes int
@@ -101,6 +104,7 @@ func (c *contents) bytes() (sum int64) {
 // New returns a Copy. storeNodes returns the other store nodes that this node reaches.
 func New(client *streams.Client, log *msglog.Log, config Config, storeNodes func() []string) *Copy {
 	config.SegmentBytes = cmp.Or(config.SegmentBytes, segmentBytes)
+	config.Deletions = deletion.OrNone(config.Deletions)
 	if config.Disk == nil {
 		config.Disk = diskOf
 	}
@@ -145,8 +149,6 @@ type Kind uint8
 const (
 	Messages  Kind = iota // those that the store keeps
 	Positions             // the same, but only Message.Seq may be set
-	// Erasable is like Positions, with the surplus that the log may still have. Only release 0.8.0 asks for it.
-	Erasable
 )
 
 // Result is the response to a Query. It is zero if the copy cannot answer.
@@ -172,9 +174,6 @@ func (c *Copy) answer(r *request) Result {
 	head, complete := c.tail.head(have.upto)
 	if have.identity != r.identity || r.After > head.upto || c.stale.Load() {
 		return Result{}
-	}
-	if r.Kind == Erasable {
-		r.Rule = c.deletedRule(c.log.Info())
 	}
 	result, err := have.read(r, &head)
 	result.Complete = complete

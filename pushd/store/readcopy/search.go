@@ -8,6 +8,7 @@ import (
 
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 	"github.com/pushfleet/pushfleet/pushd/store/surplus"
 )
 
@@ -41,6 +42,7 @@ func (c *Copy) Surplus(ctx context.Context, info *jetstream.StreamInfo, rule sur
 // walker gives a search the messages that can be surplus, the newest first.
 type walker struct {
 	search      *surplus.Search
+	deletions   deletion.Record
 	first, upto uint64            // of the positions that are left
 	crowded     map[uint32]bool   // see crowdedHashes
 	unfinished  map[string]uint32 // the subjects seen so far that can have older messages, with their hashes
@@ -59,7 +61,7 @@ func (c *Copy) walk(ctx context.Context, identity, upto uint64, search *surplus.
 	if have.identity != identity || head.upto < upto || c.stale.Load() {
 		return ErrBehind
 	}
-	w := walker{search: search, first: have.first, upto: upto, unfinished: map[string]uint32{}}
+	w := walker{search: search, deletions: c.config.Deletions, first: have.first, upto: upto, unfinished: map[string]uint32{}}
 	var counted []*segment
 	err := c.eachSegment(ctx, identity, min(upto, head.after), func(s *segment) error {
 		counted = append(counted, s)
@@ -72,25 +74,37 @@ func (c *Copy) walk(ctx context.Context, identity, upto uint64, search *surplus.
 	for _, key := range slices.Backward(head.keys) {
 		if hash := uint32(key >> 32); w.crowded[hash] {
 			seq, subject, body := head.record(key)
-			w.add(hash, string(subject), entry{seq: seq, size: int64(len(body))})
+			b := block{subject: string(subject), loaded: body, entries: []entry{{seq: seq, size: int64(len(body))}}}
+			if err := w.add(hash, &b); err != nil {
+				return err
+			}
 		}
 	}
 	w.upto = min(upto, head.after)
 	return c.eachSegment(ctx, identity, w.upto, w.addSegment)
 }
 
-// add takes entries of one subject, the oldest first.
-func (w *walker) add(hash uint32, subject string, entries ...entry) {
-	for _, e := range slices.Backward(entries) {
+// add takes the messages of one subject.
+func (w *walker) add(hash uint32, b *block) error {
+	for _, e := range slices.Backward(b.entries) {
 		if e.seq < w.first || e.seq > w.upto {
 			continue
 		}
-		if !w.search.Add(subject, surplus.Message{Seq: e.seq, Size: e.size}) {
-			delete(w.unfinished, subject)
-			return
+		hidden := false
+		if w.deletions.Latest() != 0 {
+			m, err := b.message(e)
+			if err != nil {
+				return err
+			}
+			hidden = w.deletions.Hides(&m)
 		}
-		w.unfinished[subject] = hash
+		if !w.search.Add(b.subject, surplus.Message{Seq: e.seq, Size: e.size}, hidden) {
+			delete(w.unfinished, b.subject)
+			return nil
+		}
+		w.unfinished[b.subject] = hash
 	}
+	return nil
 }
 
 func (w *walker) addSegment(s *segment) (err error) {
@@ -108,10 +122,12 @@ func (w *walker) addSegment(s *segment) (err error) {
 	}
 	for _, i := range blocks {
 		b, err := s.block(i, file)
+		if err == nil {
+			err = w.add(uint32(s.index[i]>>32), b)
+		}
 		if err != nil {
 			return err
 		}
-		w.add(uint32(s.index[i]>>32), b.subject, b.entries...)
 	}
 	w.upto = s.after
 	return nil

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 	"github.com/pushfleet/pushfleet/pushd/store/surplus"
 )
@@ -16,7 +17,7 @@ import (
 // copyOf returns a copy whose message at position n has the nth subject. Every 64th message is large, so that searches
 // read both single blocks and whole files.
 func copyOf(t *testing.T, subjects []string, segmentLen int) *Copy {
-	c := &Copy{client: &streams.Client{}, contents: contents{identity: 1, first: 1}}
+	c := &Copy{client: &streams.Client{}, config: Config{Deletions: deletion.OrNone(nil)}, contents: contents{identity: 1, first: 1}}
 	c.client.Log = slog.Default()
 	c.tail.open = newBatch(0)
 	for i, subject := range subjects {
@@ -66,7 +67,7 @@ func TestWalkFindsWhatAFullSearchFinds(t *testing.T) {
 			upto := 2000 - random.Uint64N(300)
 			got, want := surplus.NewSearch(rule, deleted), surplus.NewSearch(rule, deleted)
 			for seq := upto; seq >= c.contents.first; seq-- {
-				want.Add(subjects[seq-1], surplus.Message{Seq: seq})
+				want.Add(subjects[seq-1], surplus.Message{Seq: seq}, false)
 			}
 			if err := c.walk(t.Context(), 1, upto, got); err != nil || !slices.Equal(positionsOf(got), positionsOf(want)) {
 				t.Fatalf("seed %d, rule %v, deleted %v: %d messages and %v, want %d", seed, rule, deleted, len(got.Result()), err, len(want.Result()))

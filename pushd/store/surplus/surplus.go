@@ -2,6 +2,8 @@
 //
 // Whether a message is surplus depends only on the newer messages of its subject that are not surplus themselves. So
 // the decision is the same before, during and after the deletion of the surplus, in whatever order that happens.
+//
+// A message that a back end has deleted stays in the log for some time, and no longer counts. See Life.
 package surplus
 
 import (
@@ -9,6 +11,7 @@ import (
 	"hash/maphash"
 	"math"
 	"slices"
+	"sort"
 )
 
 // Always is the Upto of a limit that applies to future messages too.
@@ -71,6 +74,38 @@ func (c *Counter) Keeps(r Rule, seq uint64) bool {
 
 // Full reports whether all older messages are surplus.
 func (c *Counter) Full() bool { return c.used == math.MaxInt32 }
+
+// Life is the time in which a message counts against the limit, in ms since 1970.
+type Life struct {
+	Seq     uint64
+	Stored  int64
+	Deleted int64 // 0 if it is not
+}
+
+// Displaced returns the position of the newest of a subject's ascending messages that the rule has ever pushed out, or
+// 0. A later deletion brings no message back, because the surplus may be gone from the log by then.
+//
+// Messages that did not exist at the same time can share one of the places that the rule allows.
+func (r Rule) Displaced(messages []Life) uint64 {
+	var c Counter
+	var places []int64 // for each place, when its oldest message so far was stored; descending
+	for _, m := range slices.Backward(messages) {
+		free := 0 // the places that were empty until the message was deleted
+		if m.Deleted != 0 {
+			free = sort.Search(len(places), func(i int) bool { return places[i] <= m.Deleted })
+		}
+		if free > 0 {
+			places = slices.Delete(places, free-1, free)
+		} else if !c.Keeps(r, m.Seq) {
+			return m.Seq
+		}
+		if len(places) > 0 {
+			m.Stored = min(m.Stored, places[len(places)-1]) // the clocks of two leaders can differ
+		}
+		places = append(places, m.Stored)
+	}
+	return 0
+}
 
 // Message is the position of a message, and its approximate size in bytes.
 type Message struct {
@@ -145,13 +180,17 @@ func (s *Search) CleanUpto() uint64 {
 }
 
 // Add takes a message that is older than all messages of its subject so far. It reports whether the log can still
-// have older ones.
-func (s *Search) Add(subject string, m Message) (more bool) {
+// have older ones. A hidden message is one that a back end has deleted. It does not count, so the search finds only
+// messages that Rule.Displaced covers.
+func (s *Search) Add(subject string, m Message, hidden bool) (more bool) {
 	hash := maphash.String(s.seeds[0], subject)
 	key := subjectHash{uint32(hash), uint32(hash >> 32), uint32(maphash.String(s.seeds[1], subject))}
 	c := s.subjects[key]
-	kept := c.rule.Keeps(s.rule, m.Seq)
-	exists := c.deleted.Keeps(s.deleted, m.Seq)
+	kept, exists := !c.rule.Full(), !c.deleted.Full()
+	if !hidden {
+		kept = c.rule.Keeps(s.rule, m.Seq)
+		exists = c.deleted.Keeps(s.deleted, m.Seq)
+	}
 	s.subjects[key] = c
 	if exists && !kept {
 		s.found = append(s.found, m)

@@ -76,7 +76,6 @@ func (c *command) readFields(f *fields) *protocol.CommandError {
 			return &protocol.CommandError{Code: "bad_field", Message: "a command cannot resume a group: connect with ?subscribe=GROUP@GPOS"}
 		}
 		return cmp.Or(readBool(&c.Resume, "resume", f.resume), readBool(&c.Members, "members", f.members), readBool(&c.Last, "last", f.last),
-			readBool(&c.KeepFollowed, "keep_followed", f.keepFollowed),
 			readString(&c.Group, "group", f.group, push.GroupIDMax, true), readString(&c.Token, "token", f.token, wire.TokenMax, false))
 	case protocol.CmdPublish:
 		return cmp.Or(readString(&c.Group, "group", f.group, push.GroupIDMax, true), readString(&c.Event, "event", f.event, push.IDMax, false),
@@ -187,7 +186,7 @@ func isAbsent(raw []byte) bool { return raw == nil || raw[0] == 'n' }
 
 // fields are the raw values of a command's keys; nil when absent.
 type fields struct {
-	typ, ref, group, user, token, seq, pos, data, resume, gpos, members, last, event, echo, after, keepFollowed, times []byte
+	typ, ref, group, user, token, seq, pos, data, resume, gpos, members, last, event, echo, after, times []byte
 }
 
 // slot returns where a key's value belongs, nil for an unknown key.
@@ -221,8 +220,6 @@ func (f *fields) slot(key []byte) *[]byte {
 		return &f.event
 	case "after":
 		return &f.after
-	case "keep_followed":
-		return &f.keepFollowed
 	case "times":
 		return &f.times
 	case "echo":

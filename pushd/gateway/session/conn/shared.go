@@ -86,6 +86,8 @@ type Logins struct {
 	Shadow       bool // only the clients of a tee are admitted
 	// MirroredTokens is set on a shadow without authentication, which verifies tokens only for their cost.
 	MirroredTokens *auth.JWT
+	// Behind reports whether the node may lack revocations, and so must refuse logins. It may be nil.
+	Behind func() bool
 	// DirectOnly refuses requests with the headers of a proxy, because the node does not authenticate its clients.
 	DirectOnly bool
 	// ProxiedAt is when DirectOnly last refused a client, in ns of Clock; 0 for never.

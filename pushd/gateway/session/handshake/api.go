@@ -28,7 +28,7 @@ func (h *Handshakes) relayRequest(slot uint32, r *wire.Request, head, input []by
 		h.reject(slot, push.CloseAuth, plainToken, r)
 	case strings.Contains(r.RefusedPath, "/apps/") && h.needsTLS(slot, c): // a signature reveals no secret
 		h.reject(slot, push.CloseAuth, plainClient, r)
-	case h.crowded(slot, r):
+	case h.rejectBehind(slot, r), h.crowded(slot, r):
 	default:
 		begun := h.relay.Begin(slot, c, bytes.TrimPrefix(input, []byte("\r\n")))
 		if !begun {

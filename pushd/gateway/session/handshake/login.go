@@ -150,7 +150,7 @@ func (h *Handshakes) screen(slot uint32, c *conn.Conn, r *wire.Request, head []b
 		h.reject(slot, push.CloseAuth, proxiedWithoutAuth, r)
 	case !h.logins.Shadow && h.needsTLS(slot, c):
 		h.reject(slot, push.CloseAuth, plainClient, r)
-	case h.crowded(slot, r):
+	case h.rejectBehind(slot, r), h.crowded(slot, r):
 	case h.logins.Shadow && !r.Tee:
 		h.reject(slot, push.CloseShadow, shadowOnly, r)
 	case r.Claimed != nil:

@@ -11,6 +11,18 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
+var copyingRevocations = &wire.HTTPError{Status: http.StatusServiceUnavailable, Code: "busy", RetryAfter: 1,
+	Message: "this node has yet to copy the revocations from its fleet: try again, or connect to another node"}
+
+// rejectBehind refuses a login on a node that cannot tell whether it is revoked, and reports whether it did.
+func (h *Handshakes) rejectBehind(slot uint32, r *wire.Request) bool {
+	behind := h.logins.Behind != nil && h.logins.Behind()
+	if behind {
+		h.reject(slot, push.CloseBusy, copyingRevocations, r)
+	}
+	return behind
+}
+
 // rejectRevoked refuses a login that a back end has revoked, and reports whether it did. A revoked token counts as
 // expired, because that code makes every client fetch a new token.
 func (h *Handshakes) rejectRevoked(slot uint32, r *wire.Request, id auth.Identity) bool {

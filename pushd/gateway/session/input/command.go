@@ -119,10 +119,7 @@ func (s *commands) execute(slot uint32, c *conn.Conn, cmd *protocol.Command, los
 	case protocol.CmdReport:
 		return "bad_field", s.report(slot, c, cmd)
 	case protocol.CmdUnbind:
-		if cmd.KeepFollowed {
-			return "group", s.members.Release(slot, c, cmd.Group)
-		}
-		return "group", s.members.Unbind(slot, c, cmd.Group)
+		return "group", s.members.Release(slot, c, cmd.Group)
 	case protocol.CmdLogin:
 		*lost, err = s.logins.Login(slot, c, cmd)
 		if refused, ok := errors.AsType[*auth.Error](err); ok && refused.Code == auth.CodeKeys {

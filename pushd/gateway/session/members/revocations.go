@@ -163,11 +163,12 @@ func (m *Set) RefusalReason(slot uint32, group string, err error) string {
 	return ""
 }
 
-// HasLost reports whether a back end has removed a user of a connection from a group, or has lately changed their rights.
+// HasLost reports whether a back end has removed a user of a connection from a group, ended their follow, or lately
+// changed their rights.
 func (m *Set) HasLost(slot uint32, group string) bool {
 	record := m.node.Router.Revocations
 	return record.Any() && slices.ContainsFunc(m.conns.Users(slot), func(user string) bool {
 		_, removed := record.Removal(user, group)
-		return removed || record.RightsChanged(user)
+		return removed || record.RightsChanged(user) || record.Known(revocation.Unfollow(user, group)).Stamp != 0
 	})
 }

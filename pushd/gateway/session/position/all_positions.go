@@ -21,6 +21,7 @@ func (g *GroupLogs) offersAllPositions(c *conn.Conn, r *wire.Request) bool {
 // Assigned starts the implicit subscription to a group that a connection has just joined, if its client wants one.
 // It reports whether the replay makes the group's last value unnecessary.
 func (g *GroupLogs) Assigned(slot uint32, c *conn.Conn, group string) (resumes bool) {
+	g.beginSumLate(slot, c)
 	if g.hasSum(slot, c) {
 		return g.addToSum(slot, c, group)
 	}

@@ -133,9 +133,13 @@ func (t *Tracker) dropDeleted(msg slab.Ref) bool {
 	return deleted
 }
 
+// publishedAt falls back on the arrival of a message that a node of release 0.9.0 has passed on.
 func (t *Tracker) publishedAt(msg slab.Ref) time.Time {
 	meta := t.node.Messages.Meta(msg)
-	return time.Now().Add(-time.Duration(t.node.Clock.Now()-meta.At) - meta.Transit.Duration())
+	if meta.Published != 0 {
+		return time.UnixMicro(meta.Published)
+	}
+	return time.Now().Add(-time.Duration(t.node.Clock.Now() - meta.At))
 }
 
 func (t *Tracker) continueReplay(slot uint32, c *conn.Conn) {

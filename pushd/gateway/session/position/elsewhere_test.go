@@ -52,8 +52,9 @@ func TestABindLeavesAFrameAloneThatIsPartlyWritten(t *testing.T) {
 	h := r.Node.Router.Sessions("ann")[0]
 	r.Eventually("a part is written", func() bool { return r.Conns.At(h).Queue.HeadOff > 0 })
 	r.Do(func() { _, _ = r.Table.Move(h, "room", true) })
-	if frames, _ := c.Answer(); len(frames) != 1 || frames[0].Str("data") != text {
-		t.Error("the message has changed")
+	frames, _ := c.Answer()
+	if len(frames) != 2 || frames[0].Str("data") != text || frames[1].Str("type") != "ping" { // its position covers the room
+		t.Errorf("got %.40v, want the unchanged message and a ping", frames)
 	}
 }
 

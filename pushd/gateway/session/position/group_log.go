@@ -11,6 +11,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
@@ -65,7 +66,7 @@ type groupReplay struct {
 	searches bool // the other gateways are being asked
 	placed   bool // place is the client's; until then it is where the connection joined
 	place    grouplog.Place
-	since    time.Time // the readmission of a user who had been removed; earlier messages are not replayed
+	absence  revocation.Absence // its messages are not replayed
 
 	implicit     bool // the client has not subscribed; see all_positions.go
 	hadGap       bool // the connection has had a gap that covers the time before the login
@@ -108,7 +109,7 @@ func (g *GroupLogs) start(slot uint32, c *conn.Conn, r *groupReplay, position st
 	if r.name == grouplog.Broadcasts || g.tracker.groups.Origin(r.group, c.Groups) != 0 {
 		r.log = g.node.Router.Logs.Open(r.name)
 		r.reason = "replay"
-		r.since = g.readmitted(slot, r.name)
+		r.absence = g.absence(slot, c, r.name)
 	}
 	r.want, _ = grouplog.ParsePosition(position) // a damaged one is not found
 	r.resumes = position != "" || r.bySum
@@ -151,33 +152,39 @@ func (g *GroupLogs) locate(slot uint32, c *conn.Conn, r *groupReplay) {
 	}
 }
 
-// readmitted returns the latest time at which a user of a connection has come back to a group after a removal.
-func (g *GroupLogs) readmitted(slot uint32, group string) (latest time.Time) {
+// absence returns the latest time in which a user of a connection may have had no right to a group.
+func (g *GroupLogs) absence(slot uint32, c *conn.Conn, group string) (latest revocation.Absence) {
 	record := g.node.Router.Revocations
-	if !record.Any() {
+	if !record.Any() || group == grouplog.Broadcasts {
 		return latest
 	}
+	if g.tracker.revoked(slot, c) != nil { // the connection is about to end
+		return revocation.Absence{From: math.MaxInt64, To: math.MaxInt64}
+	}
 	for _, user := range g.conns.Users(slot) {
-		if at := record.Readmitted(user, group); at.After(latest) {
-			latest = at
-		}
+		a := record.Readmitted(user, group)
+		latest = revocation.Absence{From: max(latest.From, a.From), To: max(latest.To, a.To)}
 	}
 	return latest
 }
 
-// precedesReadmission reports whether a replay from a place would begin while the user was removed.
-func (g *GroupLogs) precedesReadmission(r *groupReplay, place grouplog.Place) (early bool) {
-	if !r.since.IsZero() {
+// beginsInAbsence reports whether a replay from a place may have messages from the time of a user's absence. A client that
+// has had a message since the absence began has been back, even if another node saw that.
+func (g *GroupLogs) beginsInAbsence(r *groupReplay, place grouplog.Place) (early bool) {
+	if r.absence.To != 0 && r.log.PublishedBefore(place) <= r.absence.From+skewMax.Microseconds() {
 		r.log.Read(&place, func(first slab.Ref) bool {
-			early = g.tracker.publishedAt(first).Before(r.since)
+			early = g.tracker.publishedAt(first).UnixMicro() < r.absence.To
 			return false
 		})
 	}
 	return early
 }
 
+// skewMax is more than the clocks of two nodes may differ, plus the time in which a revocation reaches a connection.
+const skewMax = 10 * time.Second
+
 func (g *GroupLogs) find(h push.Handle, r *groupReplay) bool {
-	if place, ok := r.log.Find(r.want); ok && !g.precedesReadmission(r, place) {
+	if place, ok := r.log.Find(r.want); ok && !g.beginsInAbsence(r, place) {
 		r.place = place
 		r.placed = true
 		r.log.NoteResumed(h, place)

@@ -3,6 +3,7 @@ package position
 import (
 	"cmp"
 	"slices"
+	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
@@ -88,7 +89,7 @@ func (s *Start) LoggedIn() {
 	if s.resume != nil {
 		inGroups := len(s.assigned)+len(s.request.Subscriptions) > 0
 		complete := t.stored.resume(s.slot, s.conn, s.users[0], s.last, inGroups, !s.request.NoAck)
-		s.incomplete = !complete && !s.onlyNewGroups()
+		s.incomplete = !complete && !s.onlyNewGroups() || s.mayHaveLostUnnamedGroup()
 	}
 	if followed := s.followedNow(); !slices.Equal(followed, s.followed) { // another goroutine loads them
 		s.setGroups(followed)
@@ -97,6 +98,14 @@ func (s *Start) LoggedIn() {
 		complete := t.follows.checkLogin(s)
 		s.incomplete = s.incomplete || !complete
 	}
+}
+
+// mayHaveLostUnnamedGroup is for a client that has kept its position, but not those of its groups, as a page does over a
+// reload. Its request does not say in which groups it was.
+func (s *Start) mayHaveLostUnnamedGroup() bool {
+	r := s.tracker.node.Router
+	return s.conn.Is(conn.FlagAllPositions) && s.request.GroupPositions[grouplog.Broadcasts] == "" && s.position.Groups > 0 &&
+		r.Revocations.TookGroupsSince(s.users[0], time.Now().Add(-r.PositionTTL()))
 }
 
 // onlyNewGroups reports whether the client expects no earlier stored messages from any of its groups.

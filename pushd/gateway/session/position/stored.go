@@ -133,6 +133,13 @@ func (m *Mailboxes) removeAll(slot uint32) {
 	m.backlog.pending.cancel(slot)
 }
 
+// leaveGroup discards a read that is under way, because it may return later messages of a group that the connection has left.
+func (m *Mailboxes) leaveGroup(slot uint32) {
+	if b := m.table.box(slot, toGroups); b != nil {
+		b.Invalidate()
+	}
+}
+
 // addGroups starts to deliver the messages that are stored for a connection's groups from now on.
 func (m *Mailboxes) addGroups(slot uint32) {
 	if !m.table.exists() || !m.store.Inbox.Keeps() {

@@ -118,11 +118,27 @@ func (a *admissions) record(slot uint32, b *mailbox, admission store.Admission) 
 	}
 	shards := &a.tracker.stored.shards
 	for _, user := range a.tracker.conns.Users(slot) {
-		admission.User = user
+		admission.User, admission.After = user, a.tracker.revocationsPassed(slot, user, admission.Groups)
 		if shards.shardOf(user) == b.shard && (admission.Since == 0 || !a.admit(slot, shards.reader(b.shard), admission)) {
 			a.postpone(b, admission.Since)
 		}
 	}
+}
+
+// revocationsPassed returns store.Admission.After. It checks the connection's tokens afterwards, because a revocation is
+// in the record some time before it closes the connection.
+func (t *Tracker) revocationsPassed(slot uint32, user string, groups []string) (stamps []int64) {
+	record := t.node.Router.Revocations
+	if !record.Any() {
+		return nil
+	}
+	for _, group := range groups {
+		stamps = append(stamps, record.RightsEnded(user, group))
+	}
+	if slices.Max(stamps) == 0 || t.revoked(slot, t.conns.Conn(slot)) != nil {
+		return nil
+	}
+	return stamps
 }
 
 // admit passes an admission to the store. A client that joins gets its hello or ok only when the store has the

@@ -51,6 +51,12 @@ func (b *mailbox) startLive(last uint64) {
 	b.sent = last
 }
 
+// restart forgets the position of a mailbox that has written nothing yet.
+func (b *mailbox) restart() {
+	b.Restart(b.Came)
+	*b = mailbox{Cursor: b.Cursor, user: b.user, shard: b.shard, next: b.next, unbound: b.unbound, unrecorded: b.unrecorded}
+}
+
 // forgetSent discards the written and acknowledged positions, which have lost their meaning.
 func (b *mailbox) forgetSent() {
 	*b = mailbox{Cursor: b.Cursor, user: b.user, shard: b.shard, next: b.next, pos: b.pos, waiting: b.waiting, held: b.held, unbound: b.unbound,

@@ -41,14 +41,20 @@ func (m *Mailboxes) resume(slot uint32, c *conn.Conn, user, last string, groups,
 	m.due.schedule(slot)
 	earlier := !wire.IsFrom(p.Epoch, m.node.Epoch) && m.store.Inbox.Alone()
 	m.resumeAt(slot, b, user, p.Stored, earlier, ack)
-	g := m.table.box(slot, toGroups)
+	g, follows := m.table.box(slot, toGroups), len(m.tracker.follows.followers(slot)) > 0
 	switch {
 	case g == nil:
 		return !groups && c.Groups == 0
 	case p.Groups > 0:
 		m.resumeAt(slot, g, user, p.Groups, earlier, ack)
 		return true
-	case len(m.tracker.follows.followers(slot)) > 0 || p.Came > store.CameFirst:
+	case follows && p.Stored > 0 && p.Came == 0: // the client was in no group, so the follows began after its position
+		m.resumeAt(slot, g, user, p.Stored, earlier, false)
+		return true
+	case follows || p.Came > store.CameFirst:
+		if g.Known { // an addition by a back end has joined a group during the login
+			g.restart()
+		}
 		return true // read from the user's acknowledgement, or from where the client first connected
 	}
 	if last := m.shards.reader(g.shard).Last(); last != 0 && !g.unbound && !g.Known {

@@ -61,6 +61,16 @@ func (g *GroupLogs) beginSum(s *Start, assigned bool) {
 	g.out.StartSum(s.slot, sum)
 }
 
+// beginSumLate gives a sum to an open connection that is about to get its first assigned group. Without one, its client
+// could not learn that it has lost the group in its absence.
+func (g *GroupLogs) beginSumLate(slot uint32, c *conn.Conn) {
+	if !output.MayHaveSum(c) || g.hasSum(slot, c) || g.tracker.admissions.inLogin || c.Is(conn.FlagCheckUser) {
+		return
+	}
+	g.setSumState(slot, sumState{unknownPosition})
+	g.addToSum(slot, c, grouplog.Broadcasts)
+}
+
 // addToSum is Assigned for a connection with a sum.
 func (g *GroupLogs) addToSum(slot uint32, c *conn.Conn, group string) (resumes bool) {
 	r := &groupReplay{name: group, implicit: true, summed: true, bySum: g.loginSum != 0}

@@ -45,6 +45,7 @@ type Tracker struct {
 	brought brought
 
 	admissions admissions
+	revoked    func(slot uint32, c *conn.Conn) error // see Attach
 
 	states    []state                 // by slot
 	replaying map[uint32]bool         // slots whose replay continues as their queue drains
@@ -100,8 +101,9 @@ func New(r *conn.Records, messages *conn.Store, access *conn.Access, fleet conn.
 }
 
 // Attach supplies the calls into higher parts. fanningOut reports whether an ordinary message to a group has yet to
-// reach some members.
-func (t *Tracker) Attach(join JoinFunc, fanningOut func(group uint32) bool) {
+// reach some members, and revoked why the tokens of a connection no longer count.
+func (t *Tracker) Attach(join JoinFunc, fanningOut func(group uint32) bool, revoked func(slot uint32, c *conn.Conn) error) {
+	t.revoked = revoked
 	t.follows.joinGroup = join
 	t.logs.fanningOut = fanningOut
 }
@@ -149,6 +151,7 @@ func (t *Tracker) GroupLeft(slot uint32, group string) {
 	t.logs.leave(slot, group)
 	t.logs.updateSum(slot, t.conns.Conn(slot))
 	t.stored.shards.removeName(true, group)
+	t.stored.leaveGroup(slot)
 }
 
 // Leave forgets the positions of a session that ends. The connection must still have its users and groups.

@@ -1,0 +1,124 @@
+package backlog
+
+import (
+	"context"
+	"math"
+
+	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/provision"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
+	"github.com/pushfleet/pushfleet/pushd/store/surplus"
+)
+
+// The limit of inbox.messages_max usually follows from the number of a subject's records. A subject is thinned if some
+// of its newest records are deleted messages. They do not count, so its limit needs the messages themselves.
+
+// thinning describes the messages of a subject after a position.
+type thinning struct {
+	displaced uint64   // the newest message that the limit has pushed out, or 0
+	hidden    []uint64 // the deleted messages among those that were read; ascending
+	kept      kept     // the readable messages after displaced
+}
+
+func keepNewest(n int) surplus.Rule {
+	return surplus.Rule{{Keep: int32(min(n, math.MaxInt32)), Upto: surplus.Always}}
+}
+
+// thinningOf reads a subject's newest messages, and more of them until it has found where a rule ends.
+func (r *Reader) thinningOf(ctx context.Context, subject string, after uint64, rule surplus.Rule) (t thinning, err error) {
+	var name store.Message
+	streams.ReadMessage(&name, subject, nil, nil)
+	cleared := r.config.Deletions.Cleared(name.Group, name.To)
+	var lives []surplus.Life
+	for window := int(rule.KeepAt(surplus.Always)) + 1; ; window *= 4 {
+		lives = lives[:0]
+		err := r.list(ctx, subject, after, keepNewest(window), func(m *store.Message) {
+			if cleared == 0 || m.Time > cleared {
+				lives = append(lives, surplus.Life{Seq: m.Seq, Stored: m.Time, Deleted: r.config.Deletions.DeletedAt(m)})
+			}
+		})
+		if err != nil {
+			return t, err
+		}
+		if t.displaced = rule.Displaced(lives); t.displaced != 0 || len(lives) < window {
+			break
+		}
+	}
+	for _, m := range lives {
+		switch {
+		case m.Deleted != 0:
+			t.hidden = append(t.hidden, m.Seq)
+		case m.Seq > t.displaced && t.kept.count == 0:
+			t.kept = kept{m.Seq, 1}
+		case m.Seq > t.displaced:
+			t.kept.count++
+		}
+	}
+	return t, nil
+}
+
+// skipThinned applies the limit to a part whose records exceed it, if some of them are deleted messages. An external
+// NATS counts the records itself; see Hidden.
+func (r *Reader) skipThinned(ctx context.Context, q *request, p *part, l limits) error {
+	if len(p.messages) == 0 || !l.count.ByNodes || !l.count.Exceeded(q.got.From, p.waiting) || p.messages[0].Time > r.config.Deletions.Latest()/1000 {
+		return nil
+	}
+	after := max(q.got.From, p.since, max(1, l.first)-1)
+	t, err := r.thinningOf(ctx, p.subject, after, l.count.DeliveryRule())
+	if err != nil || len(t.hidden) == 0 {
+		return err
+	}
+	p.rule, p.hidden, p.since = keepNewest(math.MaxInt32), t.hidden, max(after, t.displaced)
+	if err := r.reread(ctx, p, p.since); err != nil {
+		return err
+	}
+	if t.displaced == 0 { // a burst may have displaced messages before they were read
+		t, err = r.thinningOf(ctx, p.subject, after, l.count.DeliveryRule())
+	}
+	q.got.Missed = q.got.Missed || t.displaced != 0
+	return err
+}
+
+// recount corrects the result of keptOf for the users whose records at the limit include deleted messages.
+func (r *Reader) recount(ctx context.Context, all map[string]kept, rule surplus.Rule) error {
+	if r.config.Deletions.Latest() == 0 || !provision.CountLimitOf(r.log.Info()).ByNodes {
+		return nil
+	}
+	for user, k := range all {
+		if k.count < int64(rule.KeepAt(k.oldest)) {
+			continue
+		}
+		t, err := r.thinningOf(ctx, streams.MessageSubject(false, []byte(user)), 0, rule)
+		if err != nil {
+			return err
+		}
+		if len(t.hidden) > 0 {
+			all[user] = t.kept
+		}
+	}
+	return nil
+}
+
+// LastDisplaced returns the position of a subject's newest message that is beyond inbox.messages_max, or 0.
+func (r *Reader) LastDisplaced(ctx context.Context, subject string) (uint64, error) {
+	limit := provision.CountLimitOf(r.log.Info())
+	if limit.ByNodes {
+		t, err := r.thinningOf(ctx, subject, 0, limit.DeliveryRule())
+		return t.displaced, err
+	}
+	var positions []uint64
+	err := r.list(ctx, subject, 0, nil, func(m *store.Message) { positions = append(positions, m.Seq) })
+	if over := int64(len(positions)) - limit.Current; over > 0 {
+		return positions[over-1], err
+	}
+	return 0, err
+}
+
+// Hidden calls each with the deleted messages that the log still has of a subject.
+func (r *Reader) Hidden(ctx context.Context, subject string, each func(*store.Message)) error {
+	return r.list(ctx, subject, 0, nil, func(m *store.Message) {
+		if r.config.Deletions.Hides(m) {
+			each(m)
+		}
+	})
+}
