@@ -146,8 +146,9 @@ long soak-fleet soak-hosts soak-keeper soak-experiments simulate:
 referee: build ## compares status, top, why, rollouts and experiments with the clients' own records, from SEED (5001); needs an idle machine
 	BIN=$(CURDIR)/bin $(GO) test -trimpath -tags e2e,long -count=1 -timeout 0 -run TestScore -v ./internal/referee/e2e -referee.seed $(or $(SEED),5001)
 
-properties: build ## the logic and integration tests with random seeds, and with ten times the cases
+properties: build ## the logic and integration tests with random seeds and ten times the cases, and RIGHTS_SEEDS (20000) stories
 	@RAPID_SEED=0 RAPID_CHECKS=1000 TESTFLAGS=-count=1 scripts/test.sh logic integration
+	@RAPID_SEED=0 RIGHTS_SEEDS=$(or $(RIGHTS_SEEDS),20000) TIMEOUT=0 scripts/test.sh smoke
 
 fuzz: ## every fuzz target for FUZZTIME (60s)
 	scripts/fuzz.sh $(FUZZTIME)

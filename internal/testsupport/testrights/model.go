@@ -1,0 +1,155 @@
+// Package testrights checks a fleet against one model of rights and deletions.
+//
+// The model (model.go) says what each device must get, and what it must never get. A story (story.go) makes random
+// calls as a back end and as two devices of each user, and tells the model about them. Run (run.go) plays many stories
+// at once on real nodes, and takes them all through faults.
+package testrights
+
+import "slices"
+
+// MessagesMax is the value that the fleet's knob inbox.messages_max must have.
+const MessagesMax = 5
+
+// model is one story's users and messages. Its times count the story's steps, and 0 is never.
+type model struct {
+	now      int
+	users    []*user
+	messages []*message
+}
+
+type user struct {
+	name               string
+	rights             map[string]*right // by group
+	devices            []*device
+	bannedAt, erasedAt int
+}
+
+// right is why a user may read a group.
+type right struct {
+	token           tokenKind // that the back end issues for it
+	added, followed bool
+	earlierTokens   bool // may open the group, although the back end no longer issues them
+	lostAt          int
+}
+
+func (r *right) holds() bool { return r.token != noToken || r.added || r.followed || r.earlierTokens }
+
+type message struct {
+	id, user, group, from string
+	stored                bool
+	at, deletedAt         int
+	underWay              bool           // some node may get it later than the next call
+	doubtful              bool           // its publish has failed or was repeated, so it stays under way
+	readers               map[*user]bool // had the right when it was published, or got it while it was under way
+}
+
+type device struct {
+	user        *user
+	openedAt    int  // of its latest connection
+	hasPosition bool // it has logged in
+	member      map[string]bool
+	knows       map[string]bool // the groups in which it has been, until it leaves them or is refused
+	unproven    bool            // its user's tokens were revoked, and it has not logged in since
+	unrecorded  bool            // it has logged in or joined without waiting for the store: in a fault, or when it was unproven
+	doubted     map[string]bool // since it last joined, it has had a subscription token that a node may refuse
+	debts       map[*message]*debt
+}
+
+// debt is a message that a device must get. A gap can stand for an ordinary message, or for an excused one. Without a
+// follow, a message is excused from the start if the device's right is in doubt, or it has no position in the group.
+type debt struct{ byFollow, excused, hadGap bool }
+
+// forbids returns why a device must not get a message now, or "".
+func (d *device) forbids(m *message) string {
+	before := func(at int) bool { return at != 0 && at < d.openedAt }
+	switch u := d.user; {
+	case !m.readers[u]:
+		return "it is from a time without the right"
+	case before(m.deletedAt):
+		return "it was deleted"
+	case u.bannedAt != 0 && u.bannedAt < max(m.at, d.openedAt):
+		return "the user is banned"
+	case before(u.erasedAt) && m.at < u.erasedAt && !m.underWay:
+		return "it is for an account that was erased"
+	case m.group != "" && !u.rights[m.group].holds() && before(u.rights[m.group].lostAt):
+		return "the user has lost the group"
+	}
+	return ""
+}
+
+// lacks returns a message that a device has yet to get, or nil. A group that came and went unseen needs no gap.
+func (d *device) lacks() *message {
+	for m, debt := range d.debts {
+		if m.deletedAt == 0 && (m.group == "" || d.knows[m.group] || d.member[m.group]) && !(debt.hadGap && (debt.excused || !m.stored)) {
+			return m
+		}
+	}
+	return nil
+}
+
+// gap applies to one group, or to everything. A refusal also ends the membership.
+func (d *device) gap(group string, refusal bool) {
+	for m, debt := range d.debts {
+		if group == "" || m.group == group {
+			debt.hadGap, debt.excused = true, debt.excused || refusal
+		}
+	}
+	if refusal {
+		d.member[group] = d.member[group] && d.user.rights[group].followed
+		d.knows[group] = false
+	}
+}
+
+// publish adds a message. Only the messages that are not deleted count against the limit.
+func (s *model) publish(m *message) {
+	m.at, m.underWay, m.readers = s.now, true, map[*user]bool{}
+	s.messages = append(s.messages, m)
+	for _, u := range s.users {
+		m.readers[u] = m.user == u.name || m.group != "" && u.rights[m.group].holds()
+		for _, d := range u.devices {
+			if m.user == u.name && d.hasPosition || d.member[m.group] && (m.stored || d.knows[m.group]) {
+				byFollow := m.group != "" && u.rights[m.group].followed
+				d.debts[m] = &debt{byFollow: byFollow, excused: m.group != "" && !byFollow && (d.unproven || d.unrecorded || d.doubted[m.group] || !d.knows[m.group])}
+			}
+		}
+	}
+	kept := slices.DeleteFunc(slices.Clone(s.messages), func(o *message) bool {
+		return !o.stored || o.deletedAt != 0 || o.user != m.user || o.group != m.group
+	})
+	s.excuse(s.users, func(o *message, _ *debt) bool { return slices.Contains(kept[:max(0, len(kept)-MessagesMax)], o) })
+}
+
+// excuse lets a gap stand for some messages to some users.
+func (s *model) excuse(users []*user, which func(*message, *debt) bool) {
+	for _, u := range users {
+		for _, d := range u.devices {
+			for m, debt := range d.debts {
+				debt.excused = debt.excused || which(m, debt)
+			}
+		}
+	}
+}
+
+// gain must precede a new right.
+func (s *model) gain(u *user, group string) {
+	for _, m := range s.messages {
+		m.readers[u] = m.readers[u] || m.underWay && m.group == group
+	}
+}
+
+// lose must follow the end of a reason to read a group. What the devices lack may then be withheld, but only with a gap.
+func (s *model) lose(u *user, group string, membersStay bool) {
+	u.rights[group].lostAt = s.now
+	s.excuse([]*user{u}, func(m *message, _ *debt) bool { return m.group == group })
+	for _, d := range u.devices {
+		d.member[group] = d.member[group] && membersStay
+	}
+}
+
+func (s *model) delete(which func(*message) bool) {
+	for _, m := range s.messages {
+		if m.deletedAt == 0 && which(m) {
+			m.deletedAt = s.now
+		}
+	}
+}
