@@ -92,7 +92,7 @@ func Unfollow(user, group string) Entry {
 }
 
 // Erasure returns the entry for an erased user. It has only hashes of the name, and replaces the user's earlier entries
-// except for the bans and logouts whose time has not ended.
+// except for a ban, and the logouts whose time has not ended.
 func Erasure(user string) Entry {
 	return Entry{User: hashedName(user), Subject: erasureSubject, Effect: Revoked}
 }
@@ -179,7 +179,9 @@ func (e *Entry) replaces(old *Entry) bool {
 // erasedBy reports whether an erasure of the entry's user replaces the entry.
 func (e *Entry) erasedBy(erasure *Entry) bool {
 	switch e.Kind() {
-	case KindBan, KindLogin:
+	case KindBan: // it may have replaced a longer ban, which a node that has missed that call would bring back
+		return false
+	case KindLogin:
 		return e.Stamp <= erasure.Stamp && e.Until <= erasure.Stamp
 	case KindGroup, KindTokens, KindUnfollow:
 		return e.Stamp <= erasure.Stamp

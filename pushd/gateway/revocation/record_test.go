@@ -176,6 +176,16 @@ func TestRoutineEntriesLeaveMemoryForUrgentOnes(t *testing.T) {
 	}
 }
 
+func TestLiftedBanStaysLiftedAfterAnErasure(t *testing.T) {
+	r := open(t, "")
+	ban := give(t, r, Ban("ann"), time.Hour)
+	give(t, r, ban.Lift(), 0)
+	give(t, r, Erasure("ann"), 0)
+	if r.Adopt(ban); r.BarredFor("ann") > 0 {
+		t.Error("a node that has missed the lift has brought the ban back")
+	}
+}
+
 func TestErasureOfSeveralUsersIsAllOrNothing(t *testing.T) {
 	r := open(t, "", "orders.max", "2")
 	if err := r.GiveAll([]Entry{Erasure("ann"), Erasure("bob"), Erasure("cy")}, 0); err != ErrFull || r.Any() {
