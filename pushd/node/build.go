@@ -171,7 +171,7 @@ func (n *Node) buildRouter(clock *reactor.Clock, messages *slab.Messages) (*rout
 		}
 	}
 	feeds := events.Config{Node: n.cfg.NodeName, Epoch: n.epoch, Knobs: n.knobs.events, Log: n.log,
-		Hides: n.revocations.HidesFields, AwaitDeletions: n.awaitRevocations}
+		Deletions: n.revocations, AwaitDeletions: n.awaitRevocations}
 	presence := &webhooks.Presence{}
 	if n.cfg.Events.Fleet {
 		feeds.Fleet, feeds.AwaitBackup = setOnline, awaitBackup

@@ -3,16 +3,22 @@
 package node_test
 
 import (
+	"cmp"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/pushfleet/pushfleet/client"
 	"github.com/pushfleet/pushfleet/client/backend"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testmachine"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
@@ -29,6 +35,42 @@ func inboxOf(t *testing.T, n *testnode.Node, user string) (texts []string) {
 	return texts
 }
 
+// savedEvents returns the events that a stopped node has left for its webhook.
+func savedEvents(t *testing.T, dir string) (events string) {
+	t.Helper()
+	var saved map[string][]struct{ Text []byte }
+	file, err := os.ReadFile(filepath.Join(dir, "events.v1.json"))
+	if err := cmp.Or(err, json.Unmarshal(file, &saved)); err != nil {
+		t.Fatal(err)
+	}
+	for _, r := range saved[""] {
+		events += string(r.Text)
+	}
+	return events
+}
+
+func TestErasureReachesWhatAUserHasSentToTheWebhook(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	webhook, _ := unackedBackEnd(t, http.StatusOK)
+	n := testnode.Start(t, func(c *testnode.Config) {
+		webhook(c)
+		c.StateDir, c.Events.URL = dir, "http://"+testmachine.Address(t) // nothing listens there
+	})
+	for _, user := range []string{"ann", "bob"} {
+		c := client.New("http://"+n.Client()+"/connect?user="+user, client.Options{})
+		go c.Run(t.Context()) // ends with the test
+		waitFor(t, "the node takes the message", func() bool { return c.Up(t.Context(), "words of "+user) == nil })
+	}
+	if _, err := backEnd(n).Erase(t.Context(), "ann"); err != nil {
+		t.Fatal(err)
+	}
+	n.Stop()
+	if saved := savedEvents(t, dir); strings.Contains(saved, "words of ann") || !strings.Contains(saved, "words of bob") {
+		t.Errorf("the node has saved %s", saved)
+	}
+}
+
 func TestDeletionReachesAnEventThatWaitsForTheWebhook(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -38,8 +80,8 @@ func TestDeletionReachesAnEventThatWaitsForTheWebhook(t *testing.T) {
 	deleteMessages(t, n, backend.Deletion{User: "ann", ID: "to ann"})
 	wipe(t, n)
 	n.Stop()
-	if files := filesWith(t, dir, `"data":"hi"`); len(files) > 0 {
-		t.Errorf("the deleted message is in %q", files)
+	if saved := savedEvents(t, dir); strings.Contains(saved, `"hi"`) {
+		t.Errorf("the node has saved %s", saved)
 	}
 
 	working, events := unackedBackEnd(t, http.StatusOK)

@@ -19,7 +19,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/security/redact"
 	"github.com/pushfleet/pushfleet/pushd/message/webhook"
-	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 )
 
 // Why a client's message is refused.
@@ -58,9 +57,8 @@ type Config struct {
 	Fleet func(user string, online bool) bool
 	// AwaitBackup, if set, is called before each request. It waits until the fleet would report a crash of this node.
 	AwaitBackup func(context.Context)
-	// Hides, if set, reports whether a back end has deleted a message to a user from a time, in ms since 1970.
-	// AwaitDeletions must then be set too. It waits until the node knows the deletions of the other nodes.
-	Hides          func(user string, f deletion.Fields, at int64) bool
+	// Deletions may be nil. Otherwise, AwaitDeletions waits until the node knows the deletions of the other nodes.
+	Deletions      Deletions
 	AwaitDeletions func(context.Context)
 }
 

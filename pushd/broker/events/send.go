@@ -1,7 +1,6 @@
 package events
 
 import (
-	"bytes"
 	"encoding/json"
 	"net/http"
 	"strconv"
@@ -129,7 +128,7 @@ func (f *Feed) post(sender *webhook.Sender, t Target, r *request) *webhook.Failu
 	if f.AwaitBackup != nil {
 		f.AwaitBackup(f.ctx)
 	}
-	if f.Hides != nil && bytes.Contains(r.text, []byte(unackedType)) {
+	if f.Deletions != nil && (r.epoch != "" || r.hasUnacked()) { // it may be older than this process
 		f.AwaitDeletions(f.ctx)
 	}
 	return sender.Post(f.ctx, f.request(t, r))

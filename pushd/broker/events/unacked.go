@@ -1,7 +1,6 @@
 package events
 
 import (
-	"bytes"
 	"encoding/json"
 	"errors"
 	"slices"
@@ -10,7 +9,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/pushd/message/webhook"
 	"github.com/pushfleet/pushfleet/pushd/store"
-	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 )
 
 var errFull = errors.New("the event queue is more than half full, so unacked events are postponed")
@@ -64,32 +62,6 @@ func (f *Feed) Unacked(stored *store.Message) (done func() bool, err error) {
 	}
 	at := f.add(f.laneOf(user), "unacked", time.Now(), text).at
 	return func() bool { return f.passed(at) }, nil
-}
-
-const unackedType = `"type":"unacked"`
-
-// withoutDeleted returns the events of a request, less the unacked events whose messages a back end has deleted since
-// they were queued, and their number.
-func (f *Feed) withoutDeleted(r *request) (text []byte, count uint32) {
-	var events []json.RawMessage
-	if f.Hides == nil || !bytes.Contains(r.text, []byte(unackedType)) || json.Unmarshal(slices.Concat([]byte("["), r.text, []byte("]")), &events) != nil {
-		return r.text, r.events
-	}
-	for _, event := range events {
-		var head struct {
-			Type string
-			Time int64 // without it, the message counts as older than all deletions
-		}
-		_ = json.Unmarshal(event, &head) // it is valid JSON
-		if fields := deletion.FieldsOf(event[1:]); head.Type == "unacked" && f.Hides(string(fields.User), fields, head.Time) {
-			continue
-		}
-		if count++; count > 1 {
-			text = append(text, ',')
-		}
-		text = append(text, event...)
-	}
-	return text, count
 }
 
 // passed reports whether the request that was begun at a time has left the queue with all its parts.
