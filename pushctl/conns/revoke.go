@@ -32,7 +32,7 @@ func Revoke(e *app.Env) *cli.Command {
 		Flags: append([]cli.Flag{
 			&cli.StringFlag{Name: "group", Usage: "remove the user from `GROUP`"},
 			&cli.StringFlag{Name: "login", Usage: "end the login whose tokens have the claim sid=`SID`"},
-			&cli.DurationFlag{Name: "for", Value: time.Hour, Usage: "with --login, also refuse later tokens of that login for `TIME`"},
+			&cli.DurationFlag{Name: "for", Value: 7 * 24 * time.Hour, Usage: "with --login, refuse the tokens of that login for `TIME`, which must cover their lifetime; from 168h on, for as long as a node accepts them"},
 			&cli.BoolFlag{Name: "lift", Usage: "undo the revocation, so that the earlier tokens count again"},
 		}, app.NameFlags("users")...),
 		Action: e.On(0, 1, revoke),
@@ -73,7 +73,7 @@ func revoke(o *app.Options, c *cli.Context) error {
 	whom := cmp.Or(table.Safe(result.User), units.Plural(len(users), "user"))
 	text := fmt.Sprintf("revoked for %s, with %s", whom, units.Plural(result.Connections, "open connection"))
 	if result.Lifted {
-		text = "lifted for " + whom
+		text = "lifted the revocation for " + whom + "; a ban or an erasure still applies"
 	}
 	return cmp.Or(o.Print(app.One(result, func() []string { return []string{text} })), failed)
 }
