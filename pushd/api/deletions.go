@@ -59,7 +59,7 @@ func checkName(field, name string) error {
 	case !push.GoodName(name, push.UserIDMax):
 		return message.BadField("%s must have 1 to %d bytes of UTF-8 without control characters", field, push.UserIDMax)
 	case push.LooksLikePattern(name):
-		return message.BadField("%.60q %s", name, push.NoPattern)
+		return message.BadField("%.60q %s; give a prefix without the *", name, push.NoPattern)
 	}
 	return nil
 }
