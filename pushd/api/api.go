@@ -18,10 +18,14 @@ import (
 // Server serves the API. Its exported fields may be set until the first request, and its methods may be called
 // from any goroutine.
 type Server struct {
-	Node     string               // the name of this node
-	Others   Others               // nil if the node stands alone
-	Stopped  func() []string      // hosts that are down and expected back; set with Others
-	Dropped  func() []string      // former nodes that may still have clients; set with Others
+	Node    string          // the name of this node
+	Others  Others          // nil if the node stands alone
+	Stopped func() []string // hosts that are down and expected back; set with Others
+	Dropped func() []string // former nodes that may still have clients; set with Others
+
+	// AwaitRevocations returns when this node has those of the other nodes, or the context ends. It is set with Others.
+	AwaitRevocations func(context.Context)
+
 	Jobs     *jobs.Jobs           // set if the broker has a store
 	Dispatch *dispatch.Dispatcher // nil if no node is named to clients
 	// SetMember records in the store that a back end has added a user to a group, or removed them. It is nil if clients

@@ -1,11 +1,13 @@
 package api
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"net/http"
 	"net/url"
 	"slices"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
@@ -82,6 +84,17 @@ func checkFollows(g *access.Grant, user string, groups []string) error {
 	return nil
 }
 
+// knowsRemovals waits for a node that is behind. A removal that it does not lift would keep a follower out of the group.
+func (p *Server) knowsRemovals(r *http.Request) bool {
+	const waitMax = 3 * time.Second
+	ctx, cancel := context.WithTimeout(r.Context(), waitMax)
+	defer cancel()
+	if p.AwaitRevocations != nil {
+		p.AwaitRevocations(ctx)
+	}
+	return ctx.Err() == nil
+}
+
 // liftRemovals lifts a user's removals from some groups, and returns the nodes that have not confirmed that.
 func (p *Server) liftRemovals(r *http.Request, user string, groups []string) (unanswered []string, ok bool) {
 	for _, group := range groups {
@@ -105,6 +118,11 @@ func (p *Server) follow(w http.ResponseWriter, r *http.Request, user string, cha
 	}
 	var unanswered []string
 	if in {
+		if !p.knowsRemovals(r) {
+			w.Header().Set("Retry-After", "1")
+			refuse(w, http.StatusServiceUnavailable, "busy", "this node has yet to copy the revocations from its fleet; repeat the request")
+			return
+		}
 		var ok bool
 		if unanswered, ok = p.liftRemovals(r, user, changed); !ok {
 			refuseDisk(w)

@@ -41,7 +41,7 @@ func (n *Node) buildRequests() {
 	}
 	n.buildCatchUp(asker.AskOne)
 	n.api.Others, n.api.Dropped = asker, n.member.Dropped
-	n.api.Stopped = n.member.Stopped
+	n.api.Stopped, n.api.AwaitRevocations = n.member.Stopped, n.awaitRevocations
 	asker.Expected = n.member.Expected
 	n.member.Use(func(e *engine.Engine) func(context.Context) {
 		end, err := asker.Join(e.Transport)
