@@ -139,10 +139,14 @@ func (p *phone) connect() (admitted bool) {
 	for group, r := range p.user.rights {
 		claimed := slices.Contains(p.token.Groups, group) && r.token == byClaim && p.account.removals[group].spares(p.token)
 		p.member[group] = p.member[group] || claimed || r.added || r.followed
-		if !p.member[group] && !p.knows[group] {
-			maps.DeleteFunc(p.debts, func(m *message, _ *debt) bool { return m.group == group })
+		for m, debt := range p.debts {
+			if m.group == group && !p.member[group] {
+				if debt.seen = debt.seen || p.knows[group]; !debt.seen {
+					delete(p.debts, m)
+				}
+			}
 		}
-		p.knows[group] = p.knows[group] || p.member[group]
+		p.knows[group] = p.member[group]
 	}
 	return true
 }

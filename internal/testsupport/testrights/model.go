@@ -29,6 +29,7 @@ type right struct {
 	token           tokenKind // that the back end issues for it
 	added, followed bool
 	earlierTokens   bool // may open the group, although the back end no longer issues them
+	partlyFollowed  bool // the follow began in a fault, and may have reached some node late
 	lostAt          int
 }
 
@@ -48,7 +49,7 @@ type device struct {
 	openedAt    int  // of its latest connection
 	hasPosition bool // it has logged in
 	member      map[string]bool
-	knows       map[string]bool // the groups in which it has been, until it leaves them or is refused
+	knows       map[string]bool // the groups in which it has been, until it leaves them, is refused or logs in without them
 	unproven    bool            // its user's tokens were revoked, and it has not logged in since
 	unrecorded  bool            // it has logged in or joined without waiting for the store: in a fault, or when it was unproven
 	doubted     map[string]bool // since it last joined, it has had a subscription token that a node may refuse
@@ -57,7 +58,10 @@ type device struct {
 
 // debt is a message that a device must get. A gap can stand for an ordinary message, or for an excused one. Without a
 // follow, a message is excused from the start if the device's right is in doubt, or it has no position in the group.
-type debt struct{ byFollow, excused, hadGap bool }
+type debt struct {
+	byFollow, excused, hadGap bool
+	seen                      bool // the device has been in the message's group, and has since logged in without it
+}
 
 // forbids returns why a device must not get a message now, or "".
 func (d *device) forbids(m *message) string {
@@ -80,7 +84,7 @@ func (d *device) forbids(m *message) string {
 // lacks returns a message that a device has yet to get, or nil. A group that came and went unseen needs no gap.
 func (d *device) lacks() *message {
 	for m, debt := range d.debts {
-		if m.deletedAt == 0 && (m.group == "" || d.knows[m.group] || d.member[m.group]) && !(debt.hadGap && (debt.excused || !m.stored)) {
+		if m.deletedAt == 0 && (m.group == "" || debt.seen || d.knows[m.group] || d.member[m.group]) && !(debt.hadGap && (debt.excused || !m.stored)) {
 			return m
 		}
 	}
@@ -108,7 +112,7 @@ func (s *model) publish(m *message) {
 		m.readers[u] = m.user == u.name || m.group != "" && u.rights[m.group].holds()
 		for _, d := range u.devices {
 			if m.user == u.name && d.hasPosition || d.member[m.group] && (m.stored || d.knows[m.group]) {
-				byFollow := m.group != "" && u.rights[m.group].followed
+				byFollow := m.group != "" && u.rights[m.group].followed && !u.rights[m.group].partlyFollowed
 				d.debts[m] = &debt{byFollow: byFollow, excused: m.group != "" && !byFollow && (d.unproven || d.unrecorded || d.doubted[m.group] || !d.knows[m.group])}
 			}
 		}

@@ -282,11 +282,19 @@ func (s *story) add(a *account, group string) {
 }
 
 func (s *story) follow(a *account, group string) {
+	wasFollowed := a.rights[group].followed
 	s.gainRight(a, group, func(r *right) { r.followed = true }, "")
 	s.call("let "+a.name+" follow "+group, func(ctx context.Context, api *pushdapi.Client) ([]string, error) {
 		follows, err := api.Follow(ctx, a.name, group)
 		return follows.UnansweredNodes, err
-	}, func(revocation) { s.assigned(a, group) })
+	}, func(revocation) {
+		s.assigned(a, group)
+		r := a.rights[group]
+		r.partlyFollowed = s.run.hasFault() || r.partlyFollowed && wasFollowed
+		for _, p := range a.phones {
+			p.unrecorded = p.unrecorded || r.partlyFollowed
+		}
+	})
 }
 
 func (s *story) unfollow(a *account, group string) {
