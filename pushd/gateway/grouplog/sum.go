@@ -17,6 +17,8 @@ const (
 	recentDepth = 16
 	// guessesMax limits the cost of a search, and the chance that a wrong sum matches.
 	guessesMax = 1 << 14
+	// pairDepth keeps the pairs within guessesMax.
+	pairDepth = 1 << 7
 	// strayMax is the number of messages by which one log may be ahead of the others or behind them.
 	strayMax = 4
 )
@@ -49,8 +51,39 @@ func FindSum(logs []Log, want Sum) []Position {
 			}
 			trails[i], more = t, more || !whole
 		}
-		if found := walkBack(trails, want); found != nil || !more {
+		if found := walkBack(trails, want); found != nil {
 			return found
+		}
+		if !more || depth == guessesMax {
+			return tryPairs(trails, want)
+		}
+	}
+	return nil
+}
+
+// tryPairs tries all recent places in two logs, if no other log has messages. A client that resumes with a position for
+// each group gets one group after the other, so its sum need not belong to one moment.
+func tryPairs(trails []trail, want Sum) []Position {
+	found := make([]Position, len(trails))
+	var rest Position
+	var active []int
+	for i, t := range trails {
+		if found[i] = t.positions[0]; len(t.times) > 0 {
+			active = append(active, i)
+		} else {
+			rest += found[i]
+		}
+	}
+	if len(active) != 2 {
+		return nil
+	}
+	recent := func(i int) []Position { return trails[i].positions[:min(pairDepth, len(trails[i].positions))] }
+	for _, a := range recent(active[0]) {
+		for _, b := range recent(active[1]) {
+			if (want.Value^uint64(rest+a+b))&want.Mask == 0 {
+				found[active[0]], found[active[1]] = a, b
+				return found
+			}
 		}
 	}
 	return nil
