@@ -43,11 +43,11 @@ func (n *Node) applyCopied(e revocation.Entry) {
 			done := n.applying.Begin()
 			l.Call(func() { l.Table.RecheckThen(done) })
 		}
-	case e.Kind() > revocation.KindErasure: // reads consult the record
+	case e.Kind() > revocation.KindUnfollow: // reads consult the record
 	case len(n.shared.Router.Connections(e.User)) == 0:
-	case e.Effect == revocation.Revoked:
+	case e.Effect == revocation.Revoked && e.Kind() != revocation.KindUnfollow: // the store says what a user follows now
 		n.apply(func() { n.publish.Revoke(e) })
-	case n.catchUp != nil && n.catchUp.Holds(): // the messages that wait may be from before the entry, or from a revocation that it lifts
+	case n.catchUp != nil && n.catchUp.Holds(): // only a new login can tell which of the waiting messages the user may get
 		n.apply(func() { n.publish.Reconnect(e.User) })
 	case e.Adds():
 		go n.publish.AddMember(e) // it waits briefly for the loops
