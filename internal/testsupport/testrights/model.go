@@ -150,10 +150,15 @@ func (s *model) lose(u *user, group string, membersStay bool) {
 	}
 }
 
+// delete covers the messages so far. A message that is deleted again may count against the limit until then.
 func (s *model) delete(which func(*message) bool) {
 	for _, m := range s.messages {
-		if m.deletedAt == 0 && which(m) {
+		switch {
+		case !which(m):
+		case m.deletedAt == 0:
 			m.deletedAt = s.now
+		case m.stored:
+			s.excuse(s.users, func(o *message, _ *debt) bool { return o.user == m.user && o.group == m.group && o.at < m.at })
 		}
 	}
 }
