@@ -22,7 +22,7 @@ func TestSweepsComeByThemselvesAndFinishAnInterruptedErasure(t *testing.T) {
 	node := inboxtest.OpenWith(t, inboxtest.NewServer(t), func(c *inboxtest.Config) { c.Deletions = record })
 	e := New(Config{Node: "a", Record: record, Log: slog.New(slog.DiscardHandler), Peers: func() []string { return nil }, Stopped: func() []string { return nil },
 		SendOrders: func([]revocation.Entry, []string) {},
-		Shards: func() []string { return []string{""} }, Inbox: func(context.Context, string) *inbox.Inbox { return node.Inbox }})
+		Shards:     func() []string { return []string{""} }, Inbox: func(context.Context, string) *inbox.Inbox { return node.Inbox }})
 	deadline := pushdapi.WipeDelay
 	if !node.IsFirst() {
 		deadline *= 2
