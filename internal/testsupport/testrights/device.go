@@ -138,6 +138,10 @@ func (p *phone) connect() (admitted bool) {
 	p.unproven, p.hasPosition = false, true
 	for group, r := range p.user.rights {
 		claimed := slices.Contains(p.token.Groups, group) && r.token == byClaim && p.account.removals[group].spares(p.token)
+		if r.token == byClaim && !claimed && !r.added && !r.followed { // an earlier login may have had a better token
+			p.member[group] = false
+			p.excuseGroup(group)
+		}
 		p.member[group] = p.member[group] || claimed || r.added || r.followed
 		for m, debt := range p.debts {
 			if m.group == group && !p.member[group] {
