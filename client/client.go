@@ -120,9 +120,9 @@ type Options struct {
 	// Pos is where to go on: what Pos returned to an earlier client of the same user.
 	Pos string
 
-	// ReportURL is an address of your application, to which the client posts a report while it has no connection. Pass
-	// the body to backend.API.Report there. The request goes through Transport, with the cookies of Jar. Without
-	// ReportURL, the report goes to the gateway, which the client may not reach either.
+	// ReportURL is an address of your application, to which the client posts a report while it has no connection, and
+	// after a sample of its logins. Pass the body to backend.API.Report there. The request goes through Transport, with
+	// the cookies of Jar. Without ReportURL, a failure is reported to the gateway, which the client may not reach either.
 	ReportURL string
 
 	// Transport is nil for http.DefaultTransport. One of your own may trust other certificates or use a proxy.
@@ -138,14 +138,16 @@ type Client struct {
 	reporter reporter
 
 	// Of Run alone.
-	token   string
-	subject string // of the first token
-	valid   bool   // the token or cookie has been fetched, and not refused since
-	stale   bool   // the next call of Options.Token must not return token again
-	fresh   bool   // the token has not served yet
-	tries   int    // since a connection was good
-	route   route
-	advice  time.Duration // how long to wait if the line breaks
+	token    string
+	subject  string // of the first token
+	valid    bool   // the token or cookie has been fetched, and not refused since
+	stale    bool   // the next call of Options.Token must not return token again
+	fresh    bool   // the token has not served yet
+	tries    int    // since a connection was good
+	route    route
+	advice   time.Duration // how long to wait if the line breaks
+	down     time.Time     // when the first attempt of this outage began
+	reported bool          // a failure of this outage
 
 	mu        sync.Mutex
 	changed   sync.Cond // anything below has
@@ -159,6 +161,7 @@ type Client struct {
 	held      *string   // the position before the first frame for the user that had no OnMessage
 	recipient string    // the user of the messages so far
 	acked     string    // position up to which the node knows that messages were handled
+	handling  handling
 	groups    map[string]*group
 	removed   map[string]*group // by a back end; they return with a gap and their next message
 	unheld    map[string]bool   // groups that the connection is in without a subscription

@@ -14,7 +14,7 @@ import (
 func TestGoesOnBehindTheLastMessage(t *testing.T) {
 	inWorld(t, Options{Pos: "old-7"}, func(w *world) {
 		l := w.line()
-		if l.query.Encode() != "a=1&gpos=%40&last=old-7&network=other&reports=1&resume=1" || l.token != "" {
+		if l.query.Encode() != "a=1&gpos=%40&last=old-7&network=other&reports=1&resume=1&waited=0" || l.token != "" {
 			t.Errorf("asked %v with token %q", l.query, l.token)
 		}
 		l.hello(`,"pos":"e-0"`)

@@ -93,6 +93,7 @@ func (c *Client) reportAttempt(ctx context.Context, requests *sync.WaitGroup, er
 	if waited < reportAfter || offline || !c.reporter.due(f.Stage, reportPause+waited) {
 		return
 	}
+	c.reported = true
 	query := c.route.home.Query()
 	f.Client, f.ID = strings.TrimSuffix(query.Get("client")+"/"+query.Get("version"), "/"), c.reporter.id
 	body := struct {

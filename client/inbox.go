@@ -13,8 +13,12 @@ const inboxMax = 1000 // frames that wait for a handler
 // add puts a frame behind those that wait. If they are too many it waits, and so does the node, but
 // not while a handler waits for an answer that is still to be read.
 func (c *Client) add(l *line, f frame) {
+	if f.Type == "" {
+		f.arrived = time.Now()
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	c.watchHandlers(l)
 	for len(c.inbox) >= inboxMax && len(l.answers) == 0 && l.ctx.Err() == nil {
 		c.changed.Wait()
 	}

@@ -63,10 +63,13 @@ type frame struct {
 	Subscribed []int `json:"subscribed"` // 1 for each group of the request that was joined
 	AllGPos    bool  `json:"all_gpos"`   // the node has accepted the parameter gpos
 
-	list  *Members        // of its group after the frame, if the frame changes it
-	only  []*Subscription // if not empty, no other listener gets the frame
-	to    []*group        // whose subscriptions get the frame
-	moves bool            // GPos is the position of these groups after the frame, even if it is empty
+	Sample string `json:"sample"`
+
+	arrived time.Time       // of a message; zero for other frames
+	list    *Members        // of its group after the frame, if the frame changes it
+	only    []*Subscription // if not empty, no other listener gets the frame
+	to      []*group        // whose subscriptions get the frame
+	moves   bool            // GPos is the position of these groups after the frame, even if it is empty
 }
 
 // err is the error that an error frame reports.
@@ -90,6 +93,8 @@ type command struct {
 	KeepFollowed bool `json:"keep_followed,omitempty"`
 	Last         bool `json:"last,omitempty"`
 	Times        bool `json:"times,omitempty"`
+
+	Handled []int64 `json:"handled,omitempty"`
 
 	*failure
 }
@@ -121,11 +126,12 @@ type line struct {
 	commands chan struct{} // has an element for each paced command that the node may still count
 	reads    chan struct{} // has an element for each pending read of a history
 
-	heard   atomic.Bool        // something, since that was last asked
-	pingMS  atomic.Int64       // the longest silence, as last told
-	answers map[int]chan frame // to commands under way; guarded by Client.mu
-	asked   int
-	ackDue  bool // an acknowledgement is scheduled; guarded by Client.mu
+	heard    atomic.Bool        // something, since that was last asked
+	pingMS   atomic.Int64       // the longest silence, as last told
+	answers  map[int]chan frame // to commands under way; guarded by Client.mu
+	asked    int
+	ackDue   bool // an acknowledgement is scheduled; guarded by Client.mu
+	watching bool // see watchHandlers; guarded by Client.mu
 }
 
 // get returns an answer of the status that is wanted. A refusal by the node is a *CloseError.

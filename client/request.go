@@ -7,7 +7,9 @@ import (
 	"fmt"
 	"net/url"
 	"regexp"
+	"strconv"
 	"sync"
+	"time"
 	"unicode/utf8"
 )
 
@@ -31,6 +33,10 @@ func (c *Client) connect(ctx context.Context, u url.URL) (*line, error) {
 	query.Set("network", cmp.Or(query.Get("network"), "other"))
 	query.Set("resume", "1")
 	query.Set("reports", "1")
+	query.Set("waited", strconv.FormatInt(max(0, time.Since(c.down).Milliseconds()), 10))
+	if c.options.ReportURL != "" {
+		query.Set("samples", "1")
+	}
 	query.Set("last", c.newest) // only lines change it
 	unacked := c.Pos() != c.newest
 	if unacked {

@@ -53,7 +53,7 @@ func (c *Client) stay(ctx context.Context, handled <-chan struct{}) error {
 	defer reports.Wait()
 	reporting, endReports := context.WithCancel(ctx)
 	defer endReports()
-	for down := time.Now(); ; {
+	for c.down = time.Now(); ; {
 		opened, err := c.attempt(ctx, handled)
 		if ctx.Err() != nil {
 			return err
@@ -65,9 +65,9 @@ func (c *Client) stay(ctx context.Context, handled <-chan struct{}) error {
 			return err
 		}
 		if opened > 0 {
-			down = time.Now().Add(retry)
+			c.down = time.Now().Add(retry)
 		} else {
-			c.reportAttempt(reporting, &reports, err, time.Since(down))
+			c.reportAttempt(reporting, &reports, err, time.Since(c.down))
 		}
 		if c.options.OnLost != nil {
 			c.options.OnLost(err, retry)
@@ -201,6 +201,7 @@ func (c *Client) serve(l *line, hello frame) {
 	})
 	c.advice = time.Duration(hello.RetryMS) * time.Millisecond
 	l.pingMS.Store(cmp.Or(hello.PingMS, 25_000))
+	c.confirmLogin(l, hello.Sample)
 	c.rejoin(l, hello.Subscribed)
 	l.tasks.Go(func() { c.read(l, hello) })
 	l.tasks.Go(func() { c.watch(l) })
@@ -219,6 +220,7 @@ func (c *Client) watch(l *line) {
 			l.end(errSilence)
 		}
 		c.acknowledge(l)
+		c.sendReceiptIf(l, func() bool { return c.handling.messages > c.handling.unpaid })
 	}
 }
 
@@ -241,9 +243,13 @@ func (c *Client) acknowledge(l *line) {
 	c.mu.Lock()
 	pos, news := c.handled, c.handled != c.acked && c.handled != ""
 	c.acked = pos
+	var receipt []int64
+	if news {
+		receipt = c.receipt()
+	}
 	c.mu.Unlock()
 	if news {
-		l.send(command{Type: "ack", Pos: pos})
+		l.send(command{Type: "ack", Pos: pos, Handled: receipt})
 	}
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"container/list"
 	"slices"
+	"time"
 )
 
 // turn is a frame on its way through its listeners. Client.mu guards it, and all functions in this file need that lock.
@@ -13,6 +14,7 @@ type turn struct {
 	groups  []groupPosition // before the frame, of the groups that it moves
 	pending int             // listeners that have not finished the frame
 	gap     *frame          // the frame, if it is a gap that a new connection would not repeat
+	arrived time.Time       // as in frame
 	hasPos  bool
 	seen    bool // a handler has completed the frame, or the frame needs none
 	lost    bool // the frame must come again, even if some handler has completed it
@@ -27,7 +29,7 @@ type groupPosition struct {
 
 // begin opens the turn of a frame that has left the inbox.
 func (c *Client) begin(f *frame) *turn {
-	t := &turn{before: c.passed, hasPos: f.Pos != "", seen: f.Type != "", urgent: f.AckTimeout > 0, counts: !c.skipped}
+	t := &turn{before: c.passed, arrived: f.arrived, hasPos: f.Pos != "", seen: f.Type != "", urgent: f.AckTimeout > 0, counts: !c.skipped}
 	forUser := f.Type == "" && f.Pos != "" && f.Group == "" || concernsInbox(f) && coversStore(c.newest)
 	if forUser && c.options.OnMessage == nil { // it waits for a client that handles the user's messages
 		c.held = cmp.Or(c.held, &t.before)
@@ -74,6 +76,9 @@ func (c *Client) finish(t *turn) {
 	t.pending--
 	if t.pending > 0 {
 		return
+	}
+	if t.seen && !t.lost && !t.arrived.IsZero() {
+		c.handling.add(time.Since(t.arrived))
 	}
 	if t.counts && t.hasPos && (t.lost || !t.seen) {
 		c.skipped = true

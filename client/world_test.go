@@ -108,6 +108,8 @@ func (w *world) open(r *http.Request) (*end, *http.Response) {
 
 // end is the node's end of a line.
 type end struct {
+	receipts []string // the values of the field handled, which sent omits
+
 	conn  net.Conn
 	query url.Values
 	host  string
@@ -141,7 +143,12 @@ func (e *end) read() {
 		text, open = readFromClient(in)
 		e.mu.Lock()
 		e.gone = text == nil
-		if !e.gone {
+		if command, receipt, found := strings.Cut(string(text), `,"handled":`); found {
+			e.receipts = append(e.receipts, strings.TrimSuffix(receipt, "}"))
+			if command != `{"type":"ping"` {
+				e.sent = append(e.sent, command+"}")
+			}
+		} else if !e.gone {
 			e.sent = append(e.sent, string(text))
 		}
 		e.mu.Unlock()

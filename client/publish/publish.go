@@ -47,7 +47,7 @@ type Message struct {
 	AckTimeout  time.Duration // for a stored message to users: the back end gets the event unacked after this time
 	Retain      bool          // keep it as its group's last value for new subscribers; nil Data clears that value
 
-	// EventTime is when the event happened. The message's delay then counts from there, so that a late back end shows.
+	// EventTime is when the event happened. The message counts as late if that is longer ago than the API token allows.
 	EventTime time.Time
 }
 

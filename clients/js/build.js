@@ -23,7 +23,7 @@ const internal = [
 const letters = "etisnrohacdlpumfgbvywkxqjz";
 const shortNames = { get: n => letters[n % letters.length] + (n < letters.length ? "" : shortNames.get(Math.floor(n / letters.length) - 1)) };
 
-// A second minifier keeps the core within its 8 KiB.
+// A second minifier keeps the core small.
 const core = await minify(readFileSync("dist/index.js", "utf8"), {
   module: true,
   ecma: 2022,

@@ -106,8 +106,9 @@ export interface Options {
   /** Where to go on: the `pos` of an earlier connection of the same user. */
   pos?: string;
   /**
-   * An address of your application, to which the client posts a report of its failure while it has no WebSocket. Pass the
-   * body to `report` of `pushfleet/backend` there. Without it, the report goes to the gateway, which may be out of reach.
+   * An address of your application, to which the client posts a report of its failure while it has no WebSocket, and of
+   * a sample of its logins. Pass the body to `report` of `pushfleet/backend` there. Without it, a failure is reported to
+   * the gateway, which may be out of reach.
    */
   reportUrl?: string;
   /** Where there is no global one, as in Node 20: that of the module `ws`. Without any, requests do. */

@@ -17,6 +17,8 @@ const ackMs = 1000; // for further messages to share an acknowledgement
 const outageMs = 5000; // without a connection, before a failure is reported
 const reportMs = 15_000; // between two reports of one stage, and more during a long outage
 const reportMaxMs = 90_000;
+const overdueMs = 3000; // for which a message may wait for its handlers
+const receiptMessages = 200; // that pay for a receipt in a frame of its own
 const foreverMs = 2e9; // nearly the longest timer
 
 /** A token whose `nbf` is still ahead will work later, while a new token would be just as early. */
@@ -43,7 +45,10 @@ type Window = Partial<Pick<EventTarget, "addEventListener">> & {
 };
 const page = globalThis as Window;
 
-const enum Timer { attempt, silence, answer, token, refresh, ack }
+const enum Timer { attempt, silence, answer, token, refresh, ack, behind }
+
+/** Lets the nodes see a page that keeps replacing its client. */
+const pageId = Math.random();
 
 /** Opens a connection. Its state is in a closure, which minifies better than fields do, and works behind a reactive proxy. */
 export function newClient(url: string, options: Partial<Options> & Extension): Connection {
@@ -87,6 +92,7 @@ export function newClient(url: string, options: Partial<Options> & Extension): C
   const nextReport: Record<string, number> = {}; // by stage
   let reached = ""; // the stage that the present attempt has reached
   let down = 0; // when the first attempt of this outage began, or 0
+  let reported = false; // a failure of this outage
   let forbidden = false; // by the page's Content-Security-Policy
 
   // WebSocket is for those whom it reaches. If it fails where a request gets through, requests do.
@@ -97,7 +103,12 @@ export function newClient(url: string, options: Partial<Options> & Extension): C
   let buffered = false; // streams do not arrive before their end
   let polled = false; // the last open connection used polls
 
-  const inbox = newInbox(newest, options.concurrent, ackSoon, tell);
+  const arrivals = new Map<Frame, number>(); // of the messages that the handlers have not finished
+  let [count, totalMs, longestMs] = [0, 0, 0]; // of the messages that were handled since the last receipt
+  let unpaid = 0; // messages that may be handled before a receipt gets a frame of its own
+  let awake = 0; // when the page last woke up
+
+  const inbox = newInbox(newest, options.concurrent, ackSoon, arrivals, onHandled, tell);
   const groups = new Groups(inbox, options, {
     ask: options.extend?.(ask, reconnect, tell) ?? ask,
     isOpen: () => !!opened,
@@ -146,6 +157,7 @@ export function newClient(url: string, options: Partial<Options> & Extension): C
 
   // A page was woken, or its network has changed.
   function onSign({ type }: Event): void {
+    awake = Date.now();
     if (type === "pagehide") { // with an open line the browser could not keep it to go back to
       ack();
       lost(1001, type, foreverMs);
@@ -178,26 +190,70 @@ export function newClient(url: string, options: Partial<Options> & Extension): C
 
   /** Tells the nodes that the user is not served. A report has nothing of the application's data. */
   function tell(stage: string, reason: string, waited = 0): void {
-    const now = Date.now(), { reportUrl } = options;
+    const now = Date.now();
     if (now < (nextReport[stage] ?? 0) || page.navigator?.onLine === false) return;
     nextReport[stage] = now + Math.min(reportMaxMs, reportMs + (opened ? 0 : waited));
     const client = ["client=", "version="].flatMap(name => query.find(parameter => parameter.startsWith(name))?.slice(name.length) ?? []).join("/");
     const report = { type: "report", stage, reason, waited_ms: waited, client: (client || page.navigator?.userAgent)?.slice(0, 200), id };
     if (opened && send) void ask(report);
-    else void post(stage, reportUrl ?? home + "?report=1", { ...report, ...!reportUrl && { token } });
+    else void post(report);
   }
 
   /** A body of plain text needs no preflight, so a report also leaves a page whose origin the node does not list. */
-  async function post(stage: string, target: string, report: object): Promise<void> {
+  async function post(report: { stage: string; sample?: string }): Promise<void> {
+    const { reportUrl } = options;
+    reported = !opened;
     try {
-      const { ok } = await httpFetch(target, { method: "POST", body: JSON.stringify(report), keepalive: true });
-      if (!ok) nextReport[stage] = Date.now() + reportMaxMs;
+      const { ok } = await httpFetch(reportUrl ?? home + "?report=1", { method: "POST", body: JSON.stringify({ ...report, ...!reportUrl && { token } }), keepalive: true });
+      if (!ok) nextReport[report.stage] = Date.now() + reportMaxMs;
     } catch { /* the next report follows by itself */ }
   }
 
+  /** Returns for how long somebody has waited since a time. Nobody waits in a hidden page, or while the device sleeps. */
+  function waitedSince(time = Date.now()): number {
+    return page.document?.hidden ? 0 : Date.now() - Math.max(time, awake);
+  }
+
+  function onHandled(arrival: number): void {
+    count++;
+    totalMs += waitedSince(arrival);
+    longestMs = Math.max(longestMs, waitedSince(arrival));
+  }
+
+  /** Returns the longest wait for the handlers since the last receipt, including the oldest unfinished message. */
+  function longestWait(): number {
+    const [oldest] = arrivals.values();
+    return Math.max(longestMs, waitedSince(oldest));
+  }
+
+  /** Returns the field `handled` of a command, and begins the next receipt. */
+  function receipt(): number[] {
+    const handled = [count, totalMs, longestWait()];
+    count = totalMs = longestMs = 0;
+    unpaid = receiptMessages;
+    return handled;
+  }
+
+  /** Tells the node whenever the handlers are behind. */
+  function watchHandlers(): void {
+    if (timers.has(Timer.behind) || !arrivals.size && longestMs <= overdueMs) return;
+    schedule(Timer.behind, overdueMs + 100, () => {
+      stop(Timer.behind);
+      if (longestWait() > overdueMs) {
+        if (send) send({ type: "ping", handled: receipt() });
+        else tell("handler", "timeout", receipt()[2]);
+      }
+      watchHandlers();
+    });
+  }
+
   function schedule(timer: Timer, ms: number, then: () => unknown): void {
+    const due = Date.now() + ms;
     stop(timer);
-    timers.set(timer, setTimeout(then, Math.min(ms, foreverMs)));
+    timers.set(timer, setTimeout(() => {
+      if (Date.now() > due + 1000) awake = Date.now(); // the device has slept
+      then();
+    }, Math.min(ms, foreverMs)));
   }
 
   function stop(timer: Timer): void {
@@ -324,6 +380,7 @@ export function newClient(url: string, options: Partial<Options> & Extension): C
     return urlWith({
       resume: 1,
       reports: 1,
+      ...!opened && { waited: waitedSince(down), page: pageId, samples: +!!options.reportUrl },
       ping: "text",
       // A network asks for adaptive heartbeats, but Chrome stops an extension's worker after 30 s without a message.
       ...!page.chrome?.runtime?.id && { network: page.navigator?.connection?.type ?? "other" },
@@ -368,9 +425,10 @@ export function newClient(url: string, options: Partial<Options> & Extension): C
     else groups.receive(frame);
     if (frame.type === "hello") hello(frame);
     else if (frame.ping_ms) listen();
+    if (opened) watchHandlers();
   }
 
-  function hello({ ping_ms, ttl_ms, pos, subscribed, refused }: Frame): void {
+  function hello({ ping_ms, ttl_ms, pos, subscribed, refused, sample }: Frame): void {
     if (byRequest && socket && !blocked) {
       trySocket();
       return;
@@ -383,6 +441,7 @@ export function newClient(url: string, options: Partial<Options> & Extension): C
     }
     opened = Date.now();
     down = 0;
+    if (sample ?? reported) void post({ stage: "open", sample }); // only the client can end its report
     forbidden = false;
     blocked &&= byRequest;
     // An overloaded node fails WebSockets just as a firewall does, so the fallback is not for good.
@@ -411,6 +470,7 @@ export function newClient(url: string, options: Partial<Options> & Extension): C
       if (quiet || Date.now() > due + answerMs) probe();
       quiet = true;
       ack();
+      if (count > unpaid) send?.({ type: "ping", handled: receipt() });
       listen();
     });
   }
@@ -421,7 +481,7 @@ export function newClient(url: string, options: Partial<Options> & Extension): C
     acked = inbox.pos;
     if (!token && query.includes("guest=1")) return; // the node keeps nothing for a guest
     if (send) {
-      send({ type: "ack", pos: inbox.pos });
+      send({ type: "ack", pos: inbox.pos, handled: receipt() });
     } else if (coversStore(inbox.pos)) {
       void askByRequest({ last: inbox.pos, ack: "only" }).then(({ code }) => {
         if (code) acked = ""; // the next heartbeat tries again

@@ -31,6 +31,7 @@ export const isCurrent = (listener: Listener): boolean => !listener.behind && !l
 
 /** A frame on its way through its listeners. */
 interface Turn {
+  frame: Frame;
   /** The connection's position before the frame. */
   before: string;
   /** The number of listeners that have not finished the frame, and one more while it is handed out. */
@@ -72,9 +73,12 @@ export interface Inbox {
  *
  * @param concurrent lets listeners pass each other
  * @param ack is called when pos may have moved
+ * @param arrivals has the time at which each unfinished message has arrived, the oldest first
+ * @param handled is called when the handlers have completed such a message
  * @param tell is called when a handler has failed
  */
-export function newInbox(start: string, concurrent: boolean | undefined, ack: (urgent: boolean) => void, tell: Tell): Inbox {
+export function newInbox(start: string, concurrent: boolean | undefined, ack: (urgent: boolean) => void,
+  arrivals: Map<Frame, number>, handled: (arrival: number) => void, tell: Tell): Inbox {
   let waiting: [Frame, Audience][] = [];
   const due: [Listener, Job][] = []; // retries whose time has come
   let busy = false;
@@ -91,8 +95,11 @@ export function newInbox(start: string, concurrent: boolean | undefined, ack: (u
     hold,
     add(frame, audience, everybody) {
       inbox.newest = frame.pos ?? inbox.newest;
-      if (waiting.length < most) waiting.push([frame, audience]);
-      else waiting = [[{ type: "gap", reason: "overflow", pos: inbox.newest }, everybody]];
+      if (!frame.type) arrivals.set(frame, Date.now());
+      if (waiting.push([frame, audience]) > most) {
+        for (const [dropped] of waiting) arrivals.delete(dropped);
+        waiting = [[{ type: "gap", reason: "overflow", pos: inbox.newest }, everybody]];
+      }
       if (!busy) void work();
     },
     clear() {
@@ -126,7 +133,7 @@ export function newInbox(start: string, concurrent: boolean | undefined, ack: (u
     if (skipped) held ??= inbox.passed;
     // An overflow drops the user's messages too, so only the connection's handlers can make up for it.
     const seen = frame.reason === "overflow" ? !!own?.onGap && !!own.onMessage : !!frame.type || skipped;
-    const turn: Turn = { before: inbox.passed, pending: 1, hasPos: !!frame.pos, seen, failed: false, urgent: !!frame.ack_timeout };
+    const turn: Turn = { frame, before: inbox.passed, pending: 1, hasPos: !!frame.pos, seen, failed: false, urgent: !!frame.ack_timeout };
     if (!stuck) open.add(turn);
     return turn;
   }
@@ -210,6 +217,9 @@ export function newInbox(start: string, concurrent: boolean | undefined, ack: (u
   function finish(turn: Turn): void {
     turn.pending--;
     if (turn.pending) return;
+    const arrival = arrivals.get(turn.frame);
+    arrivals.delete(turn.frame);
+    if (arrival && turn.seen && !turn.failed) handled(arrival);
     if (turn.hasPos && (turn.failed || !turn.seen)) stuck = true;
     else open.delete(turn);
     const [oldest] = open;

@@ -45,6 +45,7 @@ export interface Frame {
   append?: boolean;
   crowded?: boolean;
   retained?: boolean;
+  sample?: string;
 }
 
 /** Sends a command. Always resolves: with the node's answer, or with an error of the client. */

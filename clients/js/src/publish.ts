@@ -18,7 +18,7 @@ export interface Message {
   ttl?: string | number;
   /** For a stored message to users: the back end gets the event `unacked` after this time, as `"30s"` or seconds. */
   ack_timeout?: string | number;
-  /** When the event happened, as a date or in milliseconds since 1970. The delay then counts from there, so that a late back end shows. */
+  /** When the event happened, as a date or in milliseconds since 1970. The message counts as late if that is longer ago than the API token allows. */
   event_time?: Date | string | number;
   /** Replaces a waiting message of the same key, with policy `coalesce`. */
   key?: string;

@@ -218,5 +218,5 @@ test("the client needs neither the URL class nor a streamed body", inWorld(async
   } finally {
     globalThis.URL = URL;
   }
-  assert.deepEqual([urls, w.seen], [["https://push.example/connect?user=Zo%C3%AB&resume=1&reports=1&ping=text&network=other&last=&gpos=%40&gaps=lost"], [1]]);
+  assert.deepEqual([urls.map(url => String(url).replace(/page=[^&]+/, "page=P")), w.seen], [["https://push.example/connect?user=Zo%C3%AB&resume=1&reports=1&waited=0&page=P&samples=0&ping=text&network=other&last=&gpos=%40&gaps=lost"], [1]]);
 }));

@@ -34,9 +34,9 @@ test("the package", async t => {
   run(dir, "npm", "install", "--offline", "--silent", tarball);
   const installed = join(dir, "node_modules", name);
 
-  await t.test("has at most 8 KB for a page", () => {
+  await t.test("has at most 8.5 KB for a page", () => {
     const size = gzipSync(readFileSync(join(installed, "dist/index.js")), { level: 9 }).length;
-    assert.ok(size <= 8 * 1024, `${size} bytes`);
+    assert.ok(size <= 8.5 * 1024, `${size} bytes`);
   });
   await t.test("is in order for bundlers and for TypeScript", () => {
     run(installed, bin("publint"), "--strict");

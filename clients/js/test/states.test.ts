@@ -13,7 +13,7 @@ async function open(w: World, options = {}): Promise<void> {
 
 test("messages arrive, and the next line goes on behind them", inWorld(async w => {
   await open(w, { pos: "old-7" });
-  assert.equal(w.socket.url, "wss://push.example/connect?resume=1&reports=1&ping=text&network=other&last=old-7&gpos=%40&gaps=lost");
+  assert.equal(w.socket.url.replace(/page=[^&]+/, "page=P"), "wss://push.example/connect?resume=1&reports=1&waited=0&page=P&samples=0&ping=text&network=other&last=old-7&gpos=%40&gaps=lost");
   assert.deepEqual(w.socket.protocols, ["push.v1"]);
   w.socket.say({ seq: 1, pos: "e-1", user: "a", data: 1 }, { type: "ping" }, { seq: 2, data: "to all" });
   assert.deepEqual(w.seen, [1, "to all"]);

@@ -98,7 +98,8 @@ export class Socket {
   onmessage: ((event: { data: string }) => void) | null = null;
   onclose: ((event: { code: number; reason: string }) => void) | null = null;
   onerror: ((event: object) => void) | null = null;
-  readonly sent: Record<string, unknown>[] = []; // without reports
+  readonly sent: Record<string, unknown>[] = []; // without reports and receipts
+  readonly receipts: [type: unknown, handled: unknown][] = [];
   readonly reports: Record<string, unknown>[] = [];
   closed = false; // by the client
   readonly query: URLSearchParams;
@@ -121,8 +122,9 @@ export class Socket {
       for (const [name, value] of new URLSearchParams(text)) this.query.append(name, value);
       return;
     }
-    const command = JSON.parse(text) as Record<string, unknown>;
-    (command["type"] === "report" ? this.reports : this.sent).push(command);
+    const { handled, ...command } = JSON.parse(text) as Record<string, unknown>;
+    if (handled) this.receipts.push([command["type"], handled]);
+    if (!handled || command["type"] !== "ping") (command["type"] === "report" ? this.reports : this.sent).push(command);
   }
 
   close(): void {
