@@ -88,7 +88,7 @@ func TestEveryAlertIsTested(t *testing.T) {
 
 // Every metric is one that pushd, the keeper or the scrape itself shows.
 func TestMetricsExist(t *testing.T) {
-	known := map[string]bool{"keeper_acme_failing": true, "keeper_second_fleet": true, "pushd_api_messages_total": true, "pushd_impact_ratio": true} // only with a domain, a restore, a publish or an incident
+	known := map[string]bool{"keeper_acme_failing": true, "pushd_impact_peak_ratio": true, "keeper_second_fleet": true, "pushd_api_messages_total": true, "pushd_impact_ratio": true} // only with a domain, a restore, a publish or an incident
 
 	known["keeper_gateway_token_expires_timestamp_seconds"] = true // only with gateways
 	for _, file := range []string{"../../pushd/api/admin/testdata/metrics.txt", "../../keeper/api/testdata/metrics.txt"} {

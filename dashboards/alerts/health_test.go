@@ -60,7 +60,7 @@ func TestAlertsAgreeWithTheHealthRules(t *testing.T) {
 		}
 		text, want := alerts["Pushfleet"+r.Alert], conditions[r.Code]
 		if r.OfImpact() {
-			want = fmt.Sprintf("(pushd_impact_ratio) >= %g\n", impact.CriticalShare)
+			want = fmt.Sprintf("(pushd_impact_peak_ratio or pushd_impact_ratio) >= %g\n", impact.CriticalShare)
 		}
 		if r.Alert == "NodeNotReady" {
 			want = "pushd_ready == 0"

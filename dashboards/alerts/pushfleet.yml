@@ -12,27 +12,31 @@
 groups:
   - name: pushfleet-users
     rules:
+      # The highest share of an incident keeps an alert firing until that incident ends.
       - alert: PushfleetUsersAffected
-        expr: max by (job, group, application) (pushd_impact_ratio) >= 0.25
+        expr: max by (job, group, application) (pushd_impact_peak_ratio or pushd_impact_ratio) >= 0.25
         labels: {severity: page}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the users or messages{{ with $labels.application }} of {{ . }}{{ end }} are not served"
+          summary: "up to {{ $value | humanizePercentage }} of the users or messages{{ with $labels.application }} of {{ . }}{{ end }} are not served"
+          cause: '{{ with printf "topk(1, pushd_impact_cause{job=%q,group=%q,application=%q})" $labels.job $labels.group $labels.application | query }}{{ . | first | label "cause" }}{{ end }}'
           runbook: "pushctl status says how they are affected, since when, and the likely cause"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#users-are-affected"
       - alert: PushfleetUsersStillAffected
-        expr: max by (job, group, application) (pushd_impact_ratio) >= 0.05 < 0.25
+        expr: max by (job, group, application) (pushd_impact_peak_ratio or pushd_impact_ratio) >= 0.05 < 0.25
         for: 3m
         labels: {severity: page}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the users or messages{{ with $labels.application }} of {{ . }}{{ end }} are not served"
+          summary: "up to {{ $value | humanizePercentage }} of the users or messages{{ with $labels.application }} of {{ . }}{{ end }} are not served"
+          cause: '{{ with printf "topk(1, pushd_impact_cause{job=%q,group=%q,application=%q})" $labels.job $labels.group $labels.application | query }}{{ . | first | label "cause" }}{{ end }}'
           runbook: "pushctl status says how they are affected, since when, and the likely cause"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#users-are-affected"
       - alert: PushfleetSomeUsersAffected
-        expr: max by (job, group, application) (pushd_impact_ratio) < 0.25
+        expr: max by (job, group, application) (pushd_impact_peak_ratio or pushd_impact_ratio) < 0.25
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the users or messages{{ with $labels.application }} of {{ . }}{{ end }} are not served"
+          summary: "up to {{ $value | humanizePercentage }} of the users or messages{{ with $labels.application }} of {{ . }}{{ end }} are not served"
+          cause: '{{ with printf "topk(1, pushd_impact_cause{job=%q,group=%q,application=%q})" $labels.job $labels.group $labels.application | query }}{{ . | first | label "cause" }}{{ end }}'
           runbook: "pushctl status says how they are affected, since when, and the likely cause"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#users-are-affected"
 

@@ -13,8 +13,9 @@ func appsBoard() *board {
 		line{`sum by (application) (pushd_app_users$S - pushd_app_unserved_users$S - pushd_app_silent_users$S)`, "{{application}}"}))
 	b.add(8, height, graph("Unserved users", look{problem: true, unit: "short", soft: 1, about: aboutUnserved}, level("pushd_app_unserved_users")))
 	b.add(8, height, graph("Silent users", look{unit: "short", soft: 1, about: aboutSilent}, level("pushd_app_silent_users")))
-	b.add(12, height, timely("Delivered within 1 s", "pushd_app", "sum by (application)", "{{application}}"))
-	b.add(12, height, graph("Lost per second", look{problem: true, unit: "short", soft: 1, about: aboutLost}, rate("pushd_app_lost_total")))
+	b.add(8, height, handled("pushd_app", "sum by (application)", "{{application}}"))
+	b.add(8, height, timely("Delivered within 1 s", "pushd_app", "sum by (application)", "{{application}}"))
+	b.add(8, height, graph("Lost per second", look{problem: true, unit: "short", soft: 1, about: aboutLost}, rate("pushd_app_lost_total")))
 
 	b.head("Traffic")
 	b.add(8, height, graph("Connections", look{unit: "short", stack: true}, level("pushd_app_connections")))

@@ -57,6 +57,9 @@ func fleetBoard() *board {
 		quantiles("pushd_deliver_latency_seconds", "$S")...))
 	b.add(8, height, graph("Oldest queued message by node", look{warn: []float64{1, 5}, problem: true, unit: "s", soft: 1}, line{`pushd_queued_oldest_seconds$S`, nodeName}))
 	b.add(8, height, timely("Delivered within 1 s", "pushd", "sum", "within 1 s"))
+	b.add(12, height, handled("pushd", "sum", "all nodes"))
+	b.add(12, height, graph("Users whose handling is measured", look{unit: "short", soft: 1, about: "Their clients use our libraries over WebSockets. The others count as served once a message is written."},
+		line{`sum(pushd_measured_users$S)`, "measured"}))
 
 	b.head("Drops, connects and disconnects")
 	b.add(8, height, graph("Dropped per second by reason", look{problem: true, unit: "short", soft: 1, stack: true}, dropped()))
@@ -99,6 +102,15 @@ func timely(title, prefix, sum, legend string) object {
 	}
 	return graph(title, look{unit: "percentunit", percent: true, less: true, warn: []float64{0.75, 0.99}, about: "Share of the messages that were owed to clients. Lost messages count as late. It is 100 % while nothing is owed."},
 		line{`1 - (` + rate("owed") + ` - ` + rate("timely") + `) / clamp_min(` + rate("owed") + `, 1e-9)`, legend})
+}
+
+// handled draws the mean time from publish to handled. prefix begins the names of the two metrics.
+func handled(prefix, sum, legend string) object {
+	rate := func(what string) string {
+		return sum + ` (rate(` + prefix + `_receipted_` + what + `$S[$__rate_interval]))`
+	}
+	return graph("From publish to handled", look{unit: "s", soft: 1, warn: []float64{1, 3}, about: "Mean time until the application has finished a message, and 0 without receipts. pushctl top --by handled lists the slowest connections."},
+		line{rate("seconds_total") + ` / clamp_min(` + rate("total") + `, 1e-9)`, legend})
 }
 
 // zeroWhileScraped is 0 if any node responds, and missing otherwise.

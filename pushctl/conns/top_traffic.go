@@ -42,6 +42,8 @@ func trafficCommands(e *app.Env) (all []*cli.Command) {
 			description: "Each message is attributed to the application of its target user or group. At high publish rates, message counts are estimated from a sample. " + reconnects},
 		{name: "addresses", of: pushdapi.TrafficAddressCloses, usage: "list the client addresses that reconnect most often",
 			description: "Each node tracks its 1,024 busiest IP addresses. " + reconnects + " Refused connections are also counted."},
+		{name: "reports", of: pushdapi.TrafficUserReports, usage: "list the users whose clients report failures",
+			description: "Each node tracks its 1,024 busiest users. A report counts only if a token or a back end vouches for its user."},
 		{name: "refusals", of: pushdapi.TrafficRefusals, usage: "list refused API calls by token and error code",
 			description: `The error code "token" corresponds to HTTP status 401. A revoked token is listed by its name, and an unrecognized token is listed as "(unknown)".`},
 	} {

@@ -241,6 +241,8 @@ func (w *whying) explain(ctx context.Context, c *pushdapi.Client, ids []string) 
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	wg.Go(func() { probed = w.look(ctx, c) }) // ends after w.d, or with ctx
+	var stats *pushdapi.Stats
+	wg.Go(func() { stats, _ = c.Stats(ctx) }) // without them, the verdict only lacks the incident
 	var watches sync.WaitGroup
 	for i, id := range ids {
 		watches.Go(func() { seen[i], errs[i] = c.Watch(ctx, id, w.d) })
@@ -261,7 +263,7 @@ func (w *whying) explain(ctx context.Context, c *pushdapi.Client, ids []string) 
 	for i, s := range seen {
 		switch {
 		case errs[i] == nil:
-			answer := answerOf(s, &probed, stored)
+			answer := answerOf(s, &probed, stored, incidentOf(stats, &s.Conn))
 			app.Located(answer.Try, &s.Conn, len(w.nodes))
 			all = append(all, answer)
 		case app.IsNotFound(errs[i]):
@@ -273,9 +275,22 @@ func (w *whying) explain(ctx context.Context, c *pushdapi.Client, ids []string) 
 	return all, gone, err
 }
 
-func answerOf(s *pushdapi.Watched, p *probed, stored int64) *whyAnswer {
+// incidentOf returns the largest open incident that concerns the application and the node of a connection, or nil.
+func incidentOf(s *pushdapi.Stats, c *pushdapi.Conn) *pushdapi.Incident {
+	if s == nil || s.Impact == nil {
+		return nil
+	}
+	for _, i := range s.Impact.Incidents {
+		if (i.App == "" || i.App == c.App) && (len(i.Nodes) == 0 || slices.Contains(i.Nodes, c.Node)) {
+			return &i
+		}
+	}
+	return nil
+}
+
+func answerOf(s *pushdapi.Watched, p *probed, stored int64, incident *pushdapi.Incident) *whyAnswer {
 	a := &whyAnswer{Node: s.Conn.Node, Conn: s.Conn.Conn, User: s.Conn.User, Seen: s, Locks: p.locks, Sched: p.sched, GC: p.gc, Stored: stored}
-	a.Verdict = why.Judge(why.Evidence{Seen: s, Locks: p.locks, Sched: p.sched, GC: p.gc, Stored: stored, Missing: p.missing})
+	a.Verdict = why.Judge(why.Evidence{Seen: s, Locks: p.locks, Sched: p.sched, GC: p.gc, Stored: stored, Incident: incident, Missing: p.missing})
 	return a
 }
 

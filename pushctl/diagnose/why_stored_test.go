@@ -29,7 +29,7 @@ func TestWhyCountsStoredMessages(t *testing.T) {
 		w := &whying{nodes: []*pushdapi.Client{node, serve("/messages", `{"count":5,"messages":[{"seq":11},{"seq":12}]}`)}}
 		seen := &pushdapi.Watched{Store: &pushdapi.WatchedStore{Position: 10, Follows: []string{"news"}}}
 		got, err := w.notArrived(t.Context(), node, seen)
-		if a := answerOf(seen, &probed{}, got); err != nil || got != want || a.Kind != kind {
+		if a := answerOf(seen, &probed{}, got, nil); err != nil || got != want || a.Kind != kind {
 			t.Errorf("position %d: %d messages, %v: %s", reached, got, err, a.Sentence)
 		}
 	}

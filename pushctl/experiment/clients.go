@@ -36,6 +36,15 @@ func (e *experiment) receipts(s *side, count func(drive.Receipt) uint64) (out []
 	return out
 }
 
+// handled lists the seconds of verdict.Handled on a shadow.
+func (e *experiment) handled(s *side) []timed {
+	out := e.receipts(s, func(r drive.Receipt) uint64 { return r.AgeMicros })
+	for i, read := range e.receipts(s, func(r drive.Receipt) uint64 { return r.Received })[:len(out)] { // the list only grows
+		out[i].amount = amount{out[i].num / 1e6, read.num}
+	}
+	return out
+}
+
 // compareDrivers adds to a verdict's input what the drivers' books say about a tried shadow.
 func (e *experiment) compareDrivers(in *verdict.Input, tried *side) {
 	counts := tried.driver.Counts()

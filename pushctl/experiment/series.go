@@ -60,6 +60,9 @@ func (e *experiment) amounts(s *side, metric string) (out []timed) {
 	if count := ofReceipts()[metric]; count != nil {
 		return e.receipts(s, count)
 	}
+	if metric == verdict.Handled {
+		return e.handled(s)
+	}
 	readings, rows := s.all()
 	if f := ofReadings()[metric]; f != nil {
 		for i := 1; i < len(readings); i++ {

@@ -12,7 +12,7 @@ import (
 )
 
 func TestEveryColumnIsSortedOrRefused(t *testing.T) {
-	needsNode := []string{"peak", "drops", "lost", "silent"}
+	needsNode := []string{"peak", "drops", "lost", "silent", "handled"}
 	known := slices.Concat(topOrders(), needsNode)
 	if !slices.Equal(slices.Sorted(slices.Values(known)), slices.Sorted(slices.Values(column.Sortable()))) {
 		t.Errorf("top sorts by %v, but top --pid knows %v: add the column to topOrders, or to needsNode", column.Sortable(), known)

@@ -26,10 +26,11 @@ func TopBuckets(v *TopView, label string, wide bool, st Style) []string {
 		g.Columns = append(g.Columns, Column{Head: head, Right: true})
 	}
 	g.Columns = append(g.Columns, Column{Head: "MAX RTT", Right: true, Wide: v.By != "rtt"}, Column{Head: "LOST/s", Right: true, Wide: v.By != "lost"},
-		Column{Head: "SILENT", Right: true, Wide: v.By != "silent" && !slices.ContainsFunc(v.Buckets, func(b pushdapi.Bucket) bool { return b.Silent > 0 })})
+		Column{Head: "SILENT", Right: true, Wide: v.By != "silent" && !slices.ContainsFunc(v.Buckets, func(b pushdapi.Bucket) bool { return b.Silent > 0 })},
+		Column{Head: "MAX HANDLED", Right: true, Wide: v.By != "handled"})
 	for _, b := range v.Buckets {
 		g.Rows = append(g.Rows, []Text{{S: Safe(or(b.Key))}, {S: countCell(b.Connections)}, {S: countCell(b.Late)}, {S: countCell(b.Queued)},
-			{S: bytesCell(b.Bytes)}, {S: units.Figure(b.In)}, {S: units.Figure(b.Out)}, {S: rttCell(b.WaitSeconds)}, dropCell(b.Drops), {S: rttCell(b.RTTSeconds)}, {S: units.Figure(b.Lost)}, {S: countCell(b.Silent)}})
+			{S: bytesCell(b.Bytes)}, {S: units.Figure(b.In)}, {S: units.Figure(b.Out)}, {S: rttCell(b.WaitSeconds)}, dropCell(b.Drops), {S: rttCell(b.RTTSeconds)}, {S: units.Figure(b.Lost)}, {S: countCell(b.Silent)}, {S: rttCell(b.HandledSeconds)}})
 	}
 	lines = append(lines, g.Lines(st.Columns(wide), st)...)
 	if worst := v.Buckets[0]; worst.Late > 0 && worst.Key != "" {

@@ -119,6 +119,9 @@ func connService(s *pushdapi.Service) (lines []string) {
 	if s.Age.S100 > 0 {
 		lines = append(lines, connLine("age", "", rttCell(s.Age.S1), rttCell(s.Age.S10), rttCell(s.Age.S100), "", "since the publish"))
 	}
+	if s.Handled.S100 > 0 {
+		lines = append(lines, connLine("handled", "", rttCell(s.Handled.S1), rttCell(s.Handled.S10), rttCell(s.Handled.S100), "", "by the application"))
+	}
 	return lines
 }
 

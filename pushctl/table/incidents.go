@@ -46,6 +46,12 @@ func statusImpact(r *health.Report, entry *health.Impact, withConsequences, wide
 		}
 		lines = append(lines, Block(Safe(effect.Message+onNodes(effect.Nodes, r.Nodes)), indent)...)
 	}
+	for _, effect := range effects { // where the victims are narrows the search more than a general cause
+		if effect.Compared == "" && effect.Common != "" {
+			lines = append(lines, labelled("in common", Safe(effect.Common))...)
+			break
+		}
+	}
 	for _, effect := range effects {
 		lines = append(lines, labelled("compared", Safe(effect.Compared))...)
 	}

@@ -274,9 +274,22 @@ func statsRates(s *pushdapi.Stats, wide bool) []string {
 			units.Count(q.Conns) + " queued", orNone(q.OverSoft > 0, units.Count(q.OverSoft)+" over soft limit"),
 			orNone(q.OverHard > 0, units.Count(q.OverHard)+" at hard limit"), units.Bytes(q.Bytes)}))
 	}
+	lines = append(lines, statsHandled(s.Service)...)
 	lines = append(lines, statsService(s.Service)...)
 	lines = append(lines, reasons("dropped", s.Dropped, s.DroppedBy)...)
 	return append(lines, reasons("closed", s.Closed, s.ClosedBy)...)
+}
+
+// statsHandled shows the time from publish to handled, if any client measures it.
+func statsHandled(s *pushdapi.Service) []string {
+	if s == nil || s.Measured == 0 {
+		return nil
+	}
+	return []string{windows("handled after", "", s.Handled, rttCell, "of "+measuredShare(s)+" of the users")}
+}
+
+func measuredShare(s *pushdapi.Service) string {
+	return units.Percent(100 * min(1, float64(s.Measured)/float64(max(1, s.Users))))
 }
 
 // statsService shows the messages that were lost or late, if there are any.

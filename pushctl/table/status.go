@@ -32,6 +32,8 @@ func Status(r *health.Report, wide bool, st Style) []string {
 		verdict = units.Plural(len(r.Acknowledged), "acknowledged incident")
 	} else if manyUnserved(r.Service) { // an incident opens only once that has lasted
 		verdict, mark = "users unserved, no incident yet", Warn
+	} else if share := deliveredShare(r); share < deliveredMin {
+		verdict, mark = fmt.Sprintf("%.0f %% delivered, no incident", 100*share), Warn
 	} else if s := r.Service; s != nil && s.Users > 0 && s.Reporting == 0 { // no client would report a failure
 		verdict = "nodes' view only: healthy"
 	}
@@ -56,6 +58,7 @@ func Status(r *health.Report, wide bool, st Style) []string {
 		lines = append(lines, "")
 	}
 	lines = append(lines, statusUsers(r)...)
+	lines = append(lines, statusActivity(r.Activity)...)
 	lines = append(lines, statusRates(withTimely(r), wide)...)
 	for _, c := range r.Components {
 		word := cmp.Or(map[string]string{health.StateOK: "ok", health.StateUnknown: "??"}[c.State], "!!")
@@ -84,7 +87,51 @@ func statusUsers(r *health.Report) []string {
 		units.Count(s.Silent), orNone(s.Silent > 0, " ("+share(s.Silent)+usual+")"))
 	text += orNone(r.LockedOut > 0, "; "+units.Count(r.LockedOut)+" locked out (see pushctl closed)")
 	text += orNone(s.Reporting > 0 && s.Reporting < s.Users, "; the clients of "+share(s.Reporting)+" report their failures")
-	return append(hang("users", text, statusSeverity), "")
+	return slices.Concat(hang("users", text, statusSeverity), hang("handled", statusHandled(s), statusSeverity), []string{""})
+}
+
+func statusHandled(s *pushdapi.Service) string {
+	if s.Measured == 0 {
+		return "not measured: no client sends receipts, so a message counts once it is written"
+	}
+	times := "no recent receipt"
+	if s.Handled.S100 > 0 {
+		times = fmt.Sprintf("%s, %s and %s after the publish, over 1, 10 and 100 s", rttCell(s.Handled.S1), rttCell(s.Handled.S10), rttCell(s.Handled.S100))
+	}
+	return times + "; measured for " + measuredShare(s) + " of the users"
+}
+
+// statusActivity shows the traffic now and earlier, without a verdict.
+func statusActivity(all []pushdapi.Activity) []string {
+	if len(all) < 2 || all[0].Users+all[1].Users == 0 {
+		return nil
+	}
+	const layout = "    %-*s %9s %12s"
+	now, then := all[0], all[1]
+	row := func(label, a, b string) string { return fmt.Sprintf(layout, statusComponent, label, a, b) }
+	return []string{
+		row("traffic", "now", fmt.Sprintf("%d min ago", now.At.Sub(then.At)/time.Minute)),
+		row("users", units.Count(now.Users), units.Count(then.Users)),
+		row("logins", units.Rate(now.Logins), units.Rate(then.Logins)),
+		row("deliveries", units.Rate(now.Deliveries), units.Rate(then.Deliveries)),
+		"",
+	}
+}
+
+// deliveredMin is the success rate of deliveries below which the headline does not call a fleet healthy.
+const deliveredMin = 0.9
+
+// deliveredShare returns the lowest share in the row of all deliveries.
+func deliveredShare(r *health.Report) float64 {
+	lowest := 1.0
+	for _, rate := range r.SuccessRates {
+		for _, seconds := range []int{1, 10, 100} {
+			if share, ok := rate.Share(seconds); ok && rate.Request == pushdapi.RequestDeliver && rate.App == "" {
+				lowest = min(lowest, share)
+			}
+		}
+	}
+	return lowest
 }
 
 func manyUnserved(s *pushdapi.Service) bool {

@@ -235,7 +235,7 @@ func NoRows(v *TopView) string {
 	if v.By == "queued" || v.By == "drain" {
 		return "no connection matches. To include delays in the network: pushctl top --by wait"
 	}
-	if v.By == "drops" || v.By == "rtt" || v.By == "lost" {
+	if v.By == "drops" || v.By == "rtt" || v.By == "lost" || v.By == "handled" {
 		return "no connection matches, or none has data for " + v.By
 	}
 	return "no connection matches"
@@ -254,6 +254,9 @@ func topNext(v *TopView) string {
 	}
 	if r.Wait.State == "known" && r.Wait.Seconds >= 5 && len(what) == 0 {
 		what = append(what, "waits "+units.Seconds(r.Wait.Seconds))
+	}
+	if r.HandledSeconds > pushdapi.Overdue.Seconds() && len(what) == 0 {
+		what = append(what, "handles its messages after "+units.Seconds(r.HandledSeconds))
 	}
 	if r.Drops > 0 {
 		what = append(what, "dropped "+units.Count(r.Drops))

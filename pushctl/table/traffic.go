@@ -19,6 +19,8 @@ func Traffic(of string, bySize bool, rows []pushdapi.TrafficRow, wide bool, st S
 		name, none = "APP", "nothing was published to an application"
 	case pushdapi.TrafficUserCloses:
 		name, rate, none = "USER", "CLOSED/s 1s", "no user's connection has closed"
+	case pushdapi.TrafficUserReports:
+		name, rate, none = "USER", "REPORTS/s 1s", "no client has reported a failure"
 	case pushdapi.TrafficAppCloses:
 		name, rate, none = "APP", "CLOSED/s 1s", "no application's connection has closed"
 	case pushdapi.TrafficAddressCloses:
@@ -46,5 +48,9 @@ func Traffic(of string, bySize bool, rows []pushdapi.TrafficRow, wide bool, st S
 		}
 		g.Rows = append(g.Rows, append(row, Text{S: units.Figure(r.Rate.S1)}, Text{S: units.Figure(r.Rate.S10)}, Text{S: units.Figure(r.Rate.S100)}, Text{S: units.Count(r.Total)}))
 	}
-	return g.Lines(st.Columns(wide), st)
+	lines := g.Lines(st.Columns(wide), st)
+	if of == pushdapi.TrafficUserReports {
+		lines = append(append(lines, ""), Next("read the latest report: pushctl user "+pushdapi.Quote(Safe(rows[0].Name)))...)
+	}
+	return lines
 }

@@ -225,6 +225,8 @@ func (n *Node) buildBroker() {
 	n.api = api.New(n.publish)
 	n.api.OnRefusal = n.shared.Meters.Outcomes.Unsent
 	n.api.Outcomes = &n.shared.Meters.Outcomes
+	n.api.Outcomes.Traffic = n.shared.Meters.Traffic
+	n.api.Outcomes.Fleet = func() []string { return n.member.Identities() }
 	n.api.Node = n.cfg.NodeName
 	if n.fleet == nil {
 		return

@@ -3,6 +3,7 @@ package store
 import (
 	"bytes"
 	"strconv"
+	"time"
 )
 
 // AppendTail appends the tail of the message's frame: Data, with the fields time and, for a group, store_seq before
@@ -18,4 +19,16 @@ func (m *Message) AppendTail(dst []byte) []byte {
 		dst = strconv.AppendUint(append(dst, `,"store_seq":`...), m.Seq, 10)
 	}
 	return append(dst, m.Data[at:]...)
+}
+
+// TimeOfTail returns the time that AppendTail has written.
+func TimeOfTail(tail []byte) (_ time.Time, known bool) {
+	head, _, _ := bytes.Cut(tail, []byte(`,"data":`))
+	_, digits, _ := bytes.Cut(head, []byte(`,"time":`))
+	if len(digits) == 0 {
+		return time.Time{}, false
+	}
+	digits, _, _ = bytes.Cut(digits, []byte(","))
+	ms, err := strconv.ParseInt(string(digits), 10, 64)
+	return time.UnixMilli(ms), err == nil
 }

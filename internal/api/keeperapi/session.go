@@ -80,6 +80,8 @@ type Harm struct {
 	// Sketches of Part and Of, by which a user on several nodes counts once. Only HarmUnserved of all applications has them.
 	Victims []uint32 `json:"victims,omitempty"`
 	Users   []uint32 `json:"users,omitempty"`
+
+	HandledSeconds float64 `json:"handled_seconds,omitempty"` // from publish to handled over 10 s, in the same Harm; 0 if it is not known
 }
 
 // HarmLogins counts the logins that a connection limit refuses. They are evidence even if their users cannot be told

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"time"
 )
 
 // Role is what the bearer of a token may do. Operators may publish, too;
@@ -70,6 +71,10 @@ type Rights struct {
 	Users  []string `json:"users,omitempty"`  // names, or beginnings: "shop:*"
 	Groups []string `json:"groups,omitempty"` // likewise
 }
+
+// EventAgeDefault is how old the events of a token may be at their publish, unless the token says otherwise. It covers
+// the retries of a webhook, and a clock that is somewhat wrong.
+const EventAgeDefault = 5 * time.Minute
 
 // RightsMax bounds the names and beginnings of Rights together, in bytes.
 const RightsMax = 4096

@@ -46,6 +46,8 @@ type ConnRow struct {
 	Lost float64 `json:"lost,omitempty"` // messages per second; see Service
 
 	SilentSeconds float64 `json:"silent_seconds,omitempty"` // for how long the client has not answered
+
+	HandledSeconds float64 `json:"handled_seconds,omitempty"` // see Service.Handled
 }
 
 // WaitingBytes returns the bytes in the queue, the kernel and the network.

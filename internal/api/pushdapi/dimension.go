@@ -15,7 +15,7 @@ var figureDimensions = []struct {
 	dimension quantity.Dimension
 }{
 	{regexp.MustCompile(`^(cpu|gc|standstill|untimely|lost|\w+\.failing)` + windowSuffix + `|^(gc|unserved)$`), quantity.Percent},
-	{regexp.MustCompile(`[._]p\d+(` + windowSuffix + `|$)|oldest(` + windowSuffix + `|$)|^(standstill\.max|store\.fsync|go\.\w+_max)$`), quantity.Time},
+	{regexp.MustCompile(`[._]p\d+(` + windowSuffix + `|$)|(oldest|^handled)(` + windowSuffix + `|$)|^(standstill\.max|store\.fsync|go\.\w+_max)$`), quantity.Time},
 	{regexp.MustCompile(`^bytes_out` + windowSuffix), quantity.ByteRate},
 	{regexp.MustCompile(`^(queued|logins\.waiting)` + windowSuffix), quantity.Count},
 	{regexp.MustCompile(windowSuffix), quantity.Rate},

@@ -25,6 +25,25 @@ type Impact struct {
 	Reported map[string]int64 `json:"reported,omitempty"` // users whose clients report a failure, by stage
 
 	TestLogins map[string]bool `json:"test_logins,omitempty"` // whether the latest one has passed, by URL or domain
+
+	Samples    Samples    `json:"samples,omitzero"`
+	Activity   []Activity `json:"activity,omitempty"`    // now, and then up to ten minutes ago
+	UsualUsers int64      `json:"usual_users,omitempty"` // connected, over the last minutes without an incident
+}
+
+// Samples counts the recent logins of clients with a reportUrl. Older ones fade.
+type Samples struct {
+	Offered float64 `json:"offered"`
+	Asked   float64 `json:"asked"`   // the part of Offered that the nodes have asked for a report
+	Arrived float64 `json:"arrived"` // the part of Asked whose report has arrived
+}
+
+// Activity is the traffic of a fleet at one time.
+type Activity struct {
+	At         time.Time `json:"at"`
+	Users      int64     `json:"users"`
+	Logins     float64   `json:"logins"`     // per second
+	Deliveries float64   `json:"deliveries"` // likewise
 }
 
 // Incident is one way in which the users of one application are not served.
@@ -51,6 +70,10 @@ type Incident struct {
 	// Together counts the users of this incident and all others who are silent or unserved beyond the usual. It is 0
 	// unless they are clearly more than Users. Share then refers to them.
 	Together int64 `json:"together,omitempty"`
+
+	Peak   float64 `json:"peak,omitempty"`   // the highest Share so far, which decides the severity
+	Common string  `json:"common,omitempty"` // what the victims have in common, compared with the other users
+	Cause  string  `json:"cause,omitempty"`  // Evidence without its changing figures; empty if it has none
 }
 
 // Acknowledged says who has acknowledged an incident, and how large the incident was then.

@@ -154,12 +154,14 @@ type Bucket struct {
 	Lost float64 `json:"lost,omitempty"`
 
 	Silent int64 `json:"silent,omitempty"` // connections whose client does not answer
+
+	HandledSeconds float64 `json:"handled_seconds,omitempty"` // the longest
 }
 
 // Bucket returns the sums for a single connection.
 func (r *ConnRow) Bucket() Bucket {
 	b := Bucket{Connections: 1, Queued: r.Queued, Bytes: r.WaitingBytes(), In: r.In, Out: r.Out, Drops: r.Drops, Lost: r.Lost,
-		WaitSeconds: r.Wait.Seconds, RTTSeconds: r.RTTSeconds}
+		WaitSeconds: r.Wait.Seconds, RTTSeconds: r.RTTSeconds, HandledSeconds: r.HandledSeconds}
 	if r.Wait.State == "unsure" {
 		b.WaitSeconds = r.Wait.Low
 	}
@@ -192,6 +194,7 @@ func (all Buckets) Add(key string, more *Bucket) {
 	b.Drops += more.Drops
 	b.Lost += more.Lost
 	b.WaitSeconds = max(b.WaitSeconds, more.WaitSeconds)
+	b.HandledSeconds = max(b.HandledSeconds, more.HandledSeconds)
 	b.RTTSeconds = max(b.RTTSeconds, more.RTTSeconds)
 }
 

@@ -33,10 +33,12 @@ const (
 	RequestUnsent      = "unsent"       // messages that the server API refuses, by token and by the application of their receivers
 	RequestDelay       = "delay"        // clients that are written a message over 1 s after it was published
 	RequestLate        = "late"         // clients that do not read or answer in time
+	RequestUnhandled   = "unhandled"    // clients whose application has not finished a message within Overdue
+	RequestReconnect   = "reconnect"    // clients whose messages wait for a connection beyond Overdue, or are skipped
 	RequestIsolated    = "isolated"     // clients of a node that is cut off from its fleet
-	RequestUnverified  = "unverified"   // reports of clients for which nobody vouches, by stage; see ReportedToken for the others
-	RequestLatePublish = "late_publish" // messages that a back end publishes over 1 s after their event, by token
-	RequestClock       = "clock"        // messages whose event time suggests a wrong clock, by token
+	RequestUnverified  = "unverified"   // reports and refused tokens for which nobody vouches, by stage; see ReportedToken for the others
+	RequestLatePublish = "late_publish" // messages that a back end publishes later after their event than its token allows, by token
+	RequestSample      = "sample"       // logins of clients with a reportUrl, by SampleOffered, SampleAsked and SampleArrived
 	RequestTest        = "test"         // the nodes' own test messages and logins; see TestRoute
 )
 

@@ -23,6 +23,9 @@ type Series struct {
 	Users  Numbers `json:"users,omitempty"`  // who had the failure in the last 20 to 30 s, or has it now; see UnservedKinds
 	Source string  `json:"source,omitempty"` // of the latest failure
 	Detail string  `json:"detail,omitempty"` // its error message
+
+	// Victims describes those of Users who may not be connected. It has their Hash, Addr, Client and Transport.
+	Victims []SampledUser `json:"-"`
 }
 
 // Numbers is a list that JSON holds as one string with spaces, to keep indented output short.

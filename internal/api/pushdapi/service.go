@@ -11,6 +11,10 @@ import (
 // Timely is the age up to which a delivered message counts as on time.
 const Timely = time.Second
 
+// Overdue is the time for which a message may wait for its client's connection, or for the application's handler,
+// before the user counts as unserved. It is longer than Timely, because it must cover a reconnect or a request.
+const Overdue = 3 * time.Second
+
 // Service is the measure that all instruments read: what clients were owed, what they received, and how late. It
 // describes a connection, an application on a node, or a node. Rates are messages per second.
 type Service struct {
@@ -18,6 +22,10 @@ type Service struct {
 	Delivered Windows `json:"delivered"`
 	Lost      Windows `json:"lost"` // dropped, reported as a gap, or sent to a group that the client was refused
 	Age       Windows `json:"age"`  // mean seconds from the publish to the client, of the delivered messages
+
+	// Handled is the mean time in seconds from the publish until the application has finished a message. Only the
+	// clients that send receipts count. It is 0 without a recent receipt, but a connection keeps its latest values.
+	Handled Windows `json:"handled,omitzero"`
 
 	// A connection has none of these.
 	Timely   Windows       `json:"timely,omitzero"` // the part of Delivered that was at most one second old
@@ -27,6 +35,9 @@ type Service struct {
 
 	Silent    int64 `json:"silent,omitempty"`    // the part of Users whose clients do not answer; from a sample
 	Reporting int64 `json:"reporting,omitempty"` // the part of Users whose clients report their failures; likewise
+	Measured  int64 `json:"measured,omitempty"`  // the part of Users whose clients send receipts; likewise
+
+	Receipted Windows `json:"receipted,omitzero"` // the messages behind Handled
 }
 
 // ServiceTotals are the counters of a Service, since the last start or upgrade.
@@ -36,6 +47,9 @@ type ServiceTotals struct {
 	Timely     uint64            `json:"timely"`
 	LostBy     map[string]uint64 `json:"lost_by,omitempty"` // by a drop reason, LostInGap or LostUnsubscribed
 	AgeSeconds float64           `json:"age_seconds"`       // of all delivered messages together
+
+	Receipted      uint64  `json:"receipted,omitempty"`       // messages in the clients' receipts
+	HandledSeconds float64 `json:"handled_seconds,omitempty"` // from publish to handled, of those messages together
 }
 
 // The reasons of a loss, apart from the drop reasons.
@@ -58,6 +72,8 @@ func (t *ServiceTotals) Add(o *ServiceTotals) {
 	t.Delivered += o.Delivered
 	t.Timely += o.Timely
 	t.AgeSeconds += o.AgeSeconds
+	t.Receipted += o.Receipted
+	t.HandledSeconds += o.HandledSeconds
 	for reason, n := range o.LostBy {
 		if t.LostBy == nil {
 			t.LostBy = map[string]uint64{}
@@ -84,14 +100,9 @@ func (s *Service) shareOfOwed(rate float64, seconds int) float64 {
 
 // Add adds the service of another node or application. A user on several nodes counts once for each.
 func (s *Service) Add(o *Service) {
-	mean := func(seconds int) float64 {
-		a, b := s.Delivered.Of(seconds), o.Delivered.Of(seconds)
-		if a+b == 0 {
-			return 0
-		}
-		return (a*s.Age.Of(seconds) + b*o.Age.Of(seconds)) / (a + b)
-	}
-	s.Age = Windows{S1: mean(1), S10: mean(10), S100: mean(100)}
+	s.Age = joinMeans(s.Age, s.Delivered, o.Age, o.Delivered)
+	s.Handled = joinMeans(s.Handled, s.Receipted, o.Handled, o.Receipted)
+	s.Receipted = s.Receipted.Plus(o.Receipted)
 	s.Owed = s.Owed.Plus(o.Owed)
 	s.Delivered = s.Delivered.Plus(o.Delivered)
 	s.Timely = s.Timely.Plus(o.Timely)
@@ -100,7 +111,20 @@ func (s *Service) Add(o *Service) {
 	s.Unserved += o.Unserved
 	s.Silent += o.Silent
 	s.Reporting += o.Reporting
+	s.Measured += o.Measured
 	s.Totals.Add(&o.Totals)
+}
+
+// joinMeans returns the mean of two means, which are of messages with the given rates.
+func joinMeans(a, aRate, b, bRate Windows) Windows {
+	mean := func(seconds int) float64 {
+		x, y := aRate.Of(seconds), bRate.Of(seconds)
+		if x+y == 0 {
+			return 0
+		}
+		return (x*a.Of(seconds) + y*b.Of(seconds)) / (x + y)
+	}
+	return Windows{S1: mean(1), S10: mean(10), S100: mean(100)}
 }
 
 // FleetService adds up the service of some nodes, and counts a user who is on several of them once. It returns nil if
@@ -126,6 +150,7 @@ func FleetService(nodes []*Stats) (sum *Service) {
 	if sum != nil {
 		sum.Users = int64(math.Round(float64(sum.Users) * DistinctShare(online)))
 		sum.Reporting = int64(math.Round(float64(sum.Reporting) * DistinctShare(online)))
+		sum.Measured = int64(math.Round(float64(sum.Measured) * DistinctShare(online)))
 		sum.Unserved = min(sum.Users, int64(math.Round(float64(sum.Unserved)*DistinctShare(unserved))))
 		sum.Silent = min(sum.Silent, sum.Users-sum.Unserved)
 	}
@@ -134,7 +159,7 @@ func FleetService(nodes []*Stats) (sum *Service) {
 
 // Harm is one way in which a connection is not served now.
 type Harm struct {
-	// Kind is RequestDeliver, RequestResume, RequestDelay, RequestLate or RequestSubscribe.
+	// Kind is one of UnservedKinds, or RequestUnacked.
 	Kind    string  `json:"kind"`
 	Reason  string  `json:"reason"`
 	Group   string  `json:"group,omitempty"` // of a refused subscription
@@ -143,12 +168,14 @@ type Harm struct {
 
 // UnservedKinds returns the kinds of Harm, and then the other ways in which a connected user is not served. The Users of their series are the users who are in that state now.
 func UnservedKinds() []string {
-	return []string{RequestDeliver, RequestResume, RequestDelay, RequestLate, RequestSubscribe, RequestIsolated, ReportedSubscribe, ReportedHandler}
+	return []string{RequestDeliver, RequestResume, RequestDelay, RequestLate, RequestSubscribe, RequestUnhandled, RequestReconnect, ReportedHandler,
+		RequestIsolated, ReportedSubscribe}
 }
 
 // OutlastsConnection reports whether unserved users count for some time after a failure, even between two connections.
 func (k SeriesKey) OutlastsConnection() bool {
-	return k.Kind == RequestResume || k.Kind == ReportedSubscribe || k.Kind == ReportedHandler || k.Kind == RequestDelay && k.Reason == DelayRepeated
+	return slices.Contains([]string{RequestResume, RequestUnhandled, RequestReconnect, ReportedSubscribe, ReportedHandler}, k.Kind) ||
+		k.Kind == RequestDelay && k.Reason == DelayRepeated
 }
 
 // The reasons of RequestDelay, which say where messages have waited.
@@ -159,11 +186,18 @@ const (
 	DelayRepeated = "repeated" // after the node had written them, so that the client returned with the same position
 )
 
+// The reasons of RequestReconnect.
+const (
+	ReconnectWaited    = "connecting" // messages have waited while the client tried to connect
+	ReconnectNewClient = "new_client" // a page keeps replacing its client, and each new one skips the messages in between
+)
+
 // Online is the number of connected users of one application on a node.
 type Online struct {
 	Users     int64
 	Silent    int64
 	Reporting int64
+	Measured  int64
 	Logins    uint64  // sessions other than polls, since the application last had no users
 	Sketch    Numbers // see AddToSketch
 }

@@ -16,11 +16,12 @@ const (
 	TrafficUserCloses    = "user_closes"    // closed connections by user
 	TrafficAppCloses     = "app_closes"     // closed connections by application
 	TrafficAddressCloses = "address_closes" // closed connections by the client's IP address
+	TrafficUserReports   = "user_reports"   // failures that clients have reported, by user
 )
 
 // TrafficKinds lists them.
 func TrafficKinds() []string {
-	return []string{TrafficTokens, TrafficGroups, TrafficRefusals, TrafficUsers, TrafficApps, TrafficUserCloses, TrafficAppCloses, TrafficAddressCloses}
+	return []string{TrafficTokens, TrafficGroups, TrafficRefusals, TrafficUsers, TrafficApps, TrafficUserCloses, TrafficAppCloses, TrafficAddressCloses, TrafficUserReports}
 }
 
 // TrafficRow counts a node's traffic for one name since the process started.

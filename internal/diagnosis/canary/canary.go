@@ -160,7 +160,7 @@ func Judge(nodes []Node) (v Verdict) {
 	everyone := measure{kind: keeperapi.HarmUnserved}.compare(nodes)
 	v.Users = everyone.changed.Of
 	if v.Users > 0 {
-		v.Compared = "unserved " + everyone.String()
+		v.Compared = "unserved " + everyone.String() + describeHandled(nodes)
 	}
 	var worst float64
 	for _, m := range measuresOf(nodes) {
@@ -178,6 +178,22 @@ func Judge(nodes []Node) (v Verdict) {
 		v.judgeProblems(nodes)
 	}
 	return v
+}
+
+// describeHandled compares the slowest times from publish to handled, if the changed nodes measure them.
+func describeHandled(nodes []Node) string {
+	slowest := map[bool]float64{}
+	for _, n := range nodes {
+		slowest[n.Changed] = max(slowest[n.Changed], measure{kind: keeperapi.HarmUnserved}.of(n.Now).HandledSeconds)
+	}
+	if slowest[true] == 0 {
+		return ""
+	}
+	text := "; handled in " + units.Seconds(slowest[true])
+	if slowest[false] > 0 {
+		text += ", other nodes " + units.Seconds(slowest[false])
+	}
+	return text
 }
 
 // measuresOf returns the measures that have a victim on a changed node.

@@ -120,3 +120,11 @@ func TestReportsStopARolloutAlthoughAllNodesHaveThem(t *testing.T) {
 		t.Errorf("with reports from before the rollout: %+v", v)
 	}
 }
+
+func TestRolloutComparesTheTimeToHandled(t *testing.T) {
+	changed, other := node(true, 1, 1, 200), node(false, 1, 1, 200)
+	changed.Now[0].HandledSeconds, other.Now[0].HandledSeconds = 0.25, 0.012
+	if got := Judge([]Node{changed, other}).Compared; !strings.HasSuffix(got, "; handled in 250 ms, other nodes 12 ms") {
+		t.Error(got)
+	}
+}

@@ -82,6 +82,8 @@ func All() []Column {
 			func(r *Row) float64 { return r.Lost }, func(b *pushdapi.Bucket) float64 { return b.Lost })),
 		sortable(Column{Name: "silent", Head: "SILENT", Wide: true, Dimension: quantity.Time}, units.Cell,
 			func(r *Row) float64 { return r.SilentSeconds }, func(b *pushdapi.Bucket) float64 { return float64(b.Silent) }),
+		sortable(Column{Name: "handled", Head: "HANDLED", Wide: true, Dimension: quantity.Time}, units.Cell,
+			func(r *Row) float64 { return r.HandledSeconds }, func(b *pushdapi.Bucket) float64 { return b.HandledSeconds }),
 	}
 }
 

@@ -16,7 +16,7 @@ type causal struct {
 
 // causals returns the problems that can explain others, the most fundamental first. The remaining problems are risks.
 func causals() []causal {
-	logins := []string{"connects_refused", "handshakes_failing", "requests_invalid", "attempts_failing", "clients_gone", "client_connect", "tests_failing", "listener_failing"}
+	logins := []string{"connects_refused", "handshakes_failing", "requests_invalid", "attempts_failing", "clients_gone", "client_connect", "clients_reconnecting", "tests_failing", "listener_failing"}
 	delays := []string{"delivery_slow", "clients_late", "dropping", "attempts_failing", "tests_failing", "publishes_refused", "failures_rising", "traffic_changed", "traffic_stopped"}
 	store := slices.Concat(delays, []string{pushdapi.ProblemStoreUnavailable, "store_degraded", "store_slow", "store_delays", "store_refusing", "store_not_forwarded"})
 	links := slices.Concat(store, []string{"clients_gone", "link_down", "link_slow", "link_delays", "logins_unconfirmed", "flooding"})

@@ -211,13 +211,17 @@ func nodesDown(v *View) []Finding {
 		return []Finding{finding("the keepers list no node, so clients cannot connect; start pushd, or see journalctl -u pushd")}
 	}
 	var f Finding
+	advice := "clients must use other nodes"
+	if !slices.ContainsFunc(v.Nodes, func(n Node) bool { return n.Stats != nil || n.Alive }) {
+		advice = "no node is left for the clients, so start one, and read why they ended with journalctl -u pushd"
+	}
 	for i := range v.Nodes {
 		n := &v.Nodes[i]
 		if n.Stats != nil || n.Alive || tooOld[n.Name] != nil || v.host(n.Name).State == keeperapi.HostGateway {
 			continue
 		}
 		if f.Where = append(f.Where, n.Name); f.Message == "" {
-			f.Message, f.Since = fmt.Sprintf("not responding (%s); clients must use other nodes", n.Err)+v.replacementAdvice(n.Name), n.LastSeen
+			f.Message, f.Since = fmt.Sprintf("not responding (%s); %s", n.Err, advice)+v.replacementAdvice(n.Name), n.LastSeen
 		}
 	}
 	if f.Where == nil {

@@ -2,11 +2,13 @@ package health
 
 import (
 	"cmp"
+	"fmt"
 	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/diagnosis/timeline"
+	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
 // Impact is the entry of one application whose users are not served.
@@ -118,12 +120,30 @@ func incidentFindings(v *View) (all []Finding) {
 }
 
 // impacts joins the incidents of each application into one entry with its likely cause.
-func impacts(v *View, findings []Finding) (all []Impact) {
+func impacts(v *View, findings []Finding) []Impact {
 	assessed := v.assessed()
 	if assessed == nil {
 		return nil
 	}
-	for _, i := range assessed.Incidents {
+	return join(assessed.Incidents, findings)
+}
+
+// ImpactsOn is Report.Impacts as far as one node can tell, with causes that have no changing figures.
+func ImpactsOn(s *pushdapi.Stats) []Impact {
+	incidents := slices.Clone(cmp.Or(s.Impact, &pushdapi.Impact{}).Incidents)
+	for i := range incidents {
+		incidents[i].Evidence = cmp.Or(incidents[i].Cause, incidents[i].Evidence)
+	}
+	var own []Finding
+	for _, p := range s.Problems {
+		p.Message = p.Summary
+		own = append(own, Finding{Problem: p, Where: []string{s.Node}})
+	}
+	return join(incidents, own)
+}
+
+func join(incidents []pushdapi.Incident, findings []Finding) (all []Impact) {
+	for _, i := range incidents {
 		at := slices.IndexFunc(all, func(entry Impact) bool { return entry.App == i.App })
 		if at < 0 {
 			at, all = len(all), append(all, Impact{App: i.App, Severity: i.Severity, Since: i.Since})
@@ -166,7 +186,7 @@ func explains(i *pushdapi.Incident) int {
 		return 3
 	case i.Code == "connects_refused" || i.Code == "client_connect":
 		return 2
-	case i.Code == "clients_late" || i.Code == "clients_gone" || i.Code == "tests_failing" || i.Code == "handshakes_failing":
+	case i.Code == "clients_late" || i.Code == "clients_reconnecting" || i.Code == "clients_gone" || i.Code == "tests_failing" || i.Code == "handshakes_failing":
 		return 1
 	}
 	return 0
@@ -181,6 +201,21 @@ func staleAssessment(v *View) []string {
 		return nil
 	}
 	return []string{"the effect on users: " + impact.By + " has stopped assessing it, and no node has taken over"}
+}
+
+// notReturned says that many users are still missing after all nodes have started anew.
+func notReturned(v *View) []string {
+	const usersMin = 20
+	impact, service := v.assessed(), pushdapi.FleetService(v.answered())
+	if impact == nil || service == nil || len(impact.Activity) < 2 || len(v.answered()) < impact.Nodes {
+		return nil
+	}
+	ranBefore := func(s *pushdapi.Stats) bool { return s.UptimeSeconds > s.At.Sub(impact.Activity[1].At).Seconds() }
+	missing := impact.UsualUsers - service.Users
+	if missing < max(usersMin, impact.UsualUsers/4) || slices.ContainsFunc(v.answered(), ranBefore) {
+		return nil
+	}
+	return []string{fmt.Sprintf("%s of the usual %s: they have not returned since the nodes started", units.Count(missing), units.Plural(impact.UsualUsers, "user"))}
 }
 
 // unwatched returns the risk that nothing tests the way from the users to the nodes. A fleet that is only being tried

@@ -122,3 +122,43 @@ func TestCheckSummaryNamesTheTestLogins(t *testing.T) {
 		t.Errorf("got %q", got)
 	}
 }
+
+func TestFleetIsNotHealthyUntilItsUsersHaveReturned(t *testing.T) {
+	f := func(users int64, uptime time.Duration, want string) {
+		t.Helper()
+		v := soundFleet(3)
+		withIncidents(v)
+		for _, s := range v.answered() {
+			s.UptimeSeconds, s.Service = uptime.Seconds(), &pushdapi.Service{Users: users}
+			s.Impact.UsualUsers, s.Impact.Activity = 633, []pushdapi.Activity{{At: s.At}, {At: s.At.Add(-10 * time.Minute)}}
+		}
+		if r := Judge(v); !strings.HasPrefix(r.State+" "+strings.Join(r.Unseen, ""), want) {
+			t.Errorf("with %d users on each node after %v: %s %q", users, uptime, r.State, r.Unseen)
+		}
+	}
+	f(30, time.Minute, "unknown 543 of the usual 633 users")
+	f(200, time.Minute, "ok")
+	f(30, time.Hour, "ok") // an event has ended
+}
+
+func TestAdviceFitsAFleetWithoutNodes(t *testing.T) {
+	for down, want := range map[int]string{2: "must use other nodes", 3: "no node is left"} {
+		v := soundFleet(3)
+		for i := range down {
+			v.Nodes[i].Stats, v.Nodes[i].Alive, v.Nodes[i].Err = nil, false, "connection refused"
+		}
+		if got := nodesDown(v); len(got) != 1 || !strings.Contains(got[0].Message, want) {
+			t.Errorf("with %d nodes down: %+v", down, got)
+		}
+	}
+}
+
+func TestCauseForAPageHasNoChangingFigures(t *testing.T) {
+	late := pushdapi.Incident{Code: "delivery_slow", Evidence: "messages wait (3/s)", Cause: "messages wait", Symptom: true}
+	s := &pushdapi.Stats{Node: "gw-1", Impact: &pushdapi.Impact{Incidents: []pushdapi.Incident{late}}}
+	first := ImpactsOn(s)[0].Cause
+	s.Problems = []pushdapi.Problem{{Code: "cpu_throttled", Summary: "cpu throttled", Message: "for 83 % of the time"}}
+	if second := ImpactsOn(s)[0].Cause; first != "messages wait" || second != "gw-1: cpu throttled" {
+		t.Errorf("got %q, and then %q", first, second)
+	}
+}

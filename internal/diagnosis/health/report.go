@@ -51,6 +51,8 @@ type Report struct {
 	UsualSilent float64 `json:"usual_silent,omitempty"`
 	// LockedOut counts the users who cannot get in. Service counts only connected users.
 	LockedOut int64 `json:"locked_out,omitempty"`
+	// Activity is the traffic now, and then up to ten minutes ago.
+	Activity []pushdapi.Activity `json:"activity,omitempty"`
 }
 
 // Component sums up one part of the fleet.
@@ -70,7 +72,7 @@ func Judge(v *View) *Report {
 	if assessed := v.assessed(); assessed != nil {
 		r.Notices, r.Acknowledged = assessed.Notices, assessed.Acknowledged
 		r.UsualSilent = assessed.UsualSilent
-		r.LockedOut = assessed.LockedOut
+		r.LockedOut, r.Activity = assessed.LockedOut, assessed.Activity
 		r.Risks = append(r.Risks, unwatched(v, assessed)...)
 	}
 	r.Notices = append(r.Notices, absentGateways(v)...)
@@ -117,7 +119,7 @@ func notYetReady(s *pushdapi.Stats) bool { return s.State != "draining" && !s.Re
 func opensStore(s *pushdapi.Stats) bool { return s.Inbox != nil && !s.Inbox.Ready }
 
 func unseen(v *View) []string {
-	all := append(append([]string{}, v.Unseen...), staleAssessment(v)...)
+	all := append([]string{}, slices.Concat(v.Unseen, staleAssessment(v), notReturned(v))...)
 	if v.KeepersErr != "" && !soleKeeperStarts(v) && keepersUnreachable(v) == nil {
 		all = append(all, fmt.Sprintf("the keepers: the nodes reach them, but this machine does not (%s)", v.KeepersErr))
 	}

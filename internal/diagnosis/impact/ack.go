@@ -40,7 +40,7 @@ func (e *entry) returnIfGrown() {
 		return
 	}
 	if e.Users == 0 && e.Share >= e.Ack.Share+ackGrowthMin || e.Users >= e.Ack.Users+usersMin {
-		e.Acknowledged, e.Ack = false, nil
+		e.Acknowledged, e.Ack, e.Peak = false, nil, 0
 	}
 }
 

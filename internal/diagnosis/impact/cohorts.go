@@ -21,11 +21,8 @@ func keyOfCohort(id cohort.ID) key {
 
 // assessCohorts gives each outage of a cohort an incident. If the failures of its unserved users already have one, that
 // incident names the cohort instead.
-func (a *assessment) assessCohorts(before *cohort.State, readings []Reading) {
-	in := cohort.Input{Taking: a.taking, LockedOut: slices.ContainsFunc(a.open, (*entry).locksOut)}
-	for _, r := range readings {
-		in.Tables = append(in.Tables, r.Cohorts)
-	}
+func (a *assessment) assessCohorts(before *cohort.State) {
+	in := cohort.Input{Tables: a.tables, Taking: a.taking, LockedOut: slices.ContainsFunc(a.open, (*entry).locksOut)}
 	for _, o := range before.Outages {
 		if slices.Contains(a.accepted, keyOfCohort(o.ID)) {
 			in.Accepted = append(in.Accepted, o.ID)

@@ -59,7 +59,7 @@ func (r *replay) step(step []Reading) *pushdapi.Impact {
 	var readings []Reading
 	for _, node := range step {
 		before, after := r.windows[node.Node], map[key]pushdapi.Numbers{}
-		reading := Reading{Node: node.Node, Series: slices.Clone(node.Series), Closed: node.Closed, Cohorts: node.Cohorts, Attempts: node.Attempts}
+		reading := Reading{Node: node.Node, Series: slices.Clone(node.Series), Closed: node.Closed, Cohorts: node.Cohorts, Attempts: node.Attempts, Victims: node.Victims}
 		for k := range before {
 			if !slices.ContainsFunc(node.Series, func(s pushdapi.Series) bool { return s.SeriesKey == k }) {
 				reading.Series = append(reading.Series, pushdapi.Series{SeriesKey: k, Counts: pushdapi.Numbers{0}})
@@ -330,9 +330,14 @@ func TestNodeThatAloneRefusesLoginsIsNamed(t *testing.T) {
 	refusing := steps(1, map[key]uint32{{Kind: kindConnections}: 0, {Kind: pushdapi.RequestConnect, Reason: "signature"}: 10})[0][0]
 	refusing.Node = "gw-2"
 	accepting := steps(1, map[key]uint32{{Kind: kindConnections}: 60, {Kind: pushdapi.RequestConnect}: 10})[0][0]
-	got := describe(newReplay().run(slices.Repeat(recording{{accepting, refusing}}, 12)).Incidents)
-	if !strings.Contains(got, "settings of gw-2") {
-		t.Errorf("got %q", got)
+	on := func(node string, users float64) []cohort.Row {
+		return []cohort.Row{{ID: cohort.ID{Kind: cohort.Fleet}, Users: users}, {ID: cohort.ID{Kind: cohort.Node, Name: node}, Users: users}}
+	}
+	accepting.Cohorts.Rows = on(accepting.Node, 60)
+	refusing.Victims = []victimRows{{key{Kind: pushdapi.RequestConnect, Reason: "signature"}, on("gw-2", 10)}}
+	got := newReplay().run(slices.Repeat(recording{{accepting, refusing}}, 12)).Incidents
+	if len(got) != 1 || !strings.Contains(got[0].Common, "100 % of them are users on gw-2") {
+		t.Errorf("got %+v", got)
 	}
 }
 

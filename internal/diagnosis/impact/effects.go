@@ -45,6 +45,7 @@ type effect struct {
 // effectOf returns nil for a kind that has no incident of its own.
 func effectOf(kind string) *effect {
 	const connect, publish, top, closed = pushdapi.RequestConnect, pushdapi.RequestPublish, "pushctl top refusals", "pushctl closed -f"
+	const slowest, reporters = "pushctl top --by handled", "pushctl top reports"
 	switch kind {
 	case connect:
 		return &effect{code: "connects_refused", text: "cannot log in", counted: "connects are refused", next: closed, shareMin: commonShare, beforeLogin: true}
@@ -79,21 +80,26 @@ func effectOf(kind string) *effect {
 	case pushdapi.RequestLate:
 		return &effect{code: "clients_late", text: "read over 1 s late", counted: "clients are over 1 s behind", next: "pushctl top --group-by client", shareMin: noisyShare, symptom: true}
 
+	case pushdapi.RequestUnhandled:
+		return &effect{code: "handlers_slow", text: "handle their messages over 3 s late", counted: "the application's handlers are behind", next: slowest, shareMin: commonShare}
+	case pushdapi.RequestReconnect:
+		return &effect{code: "clients_reconnecting", text: "get their messages late or never, because they keep connecting", counted: "messages wait for a connection", next: closed, shareMin: noisyShare, symptom: true}
+
+	case pushdapi.ReportedMisdirected:
+		return &effect{code: kind, text: "are logged in to another fleet or as another user", counted: "samples of the logins differ from the back end's view", next: reporters, shareMin: commonShare, beforeLogin: true, stated: true}
 	case pushdapi.ReportedToken:
-		return &effect{code: kind, text: "get no token", counted: "clients report failures at the stage token", shareMin: commonShare, beforeLogin: true, stated: true}
+		return &effect{code: kind, text: "get no token", counted: "clients report failures at the stage token", next: reporters, shareMin: commonShare, beforeLogin: true, stated: true}
 	case pushdapi.ReportedConnect:
 		return &effect{code: kind, text: "cannot reach the gateway", counted: "clients report failures at the stage connect", next: "pushctl check URL", shareMin: commonShare, beforeLogin: true, stated: true, symptom: true}
 	case pushdapi.ReportedSubscribe:
-		return &effect{code: kind, text: "get no subscription token", counted: "clients report failures at the stage subscribe", shareMin: commonShare, sudden: true, stated: true}
+		return &effect{code: kind, text: "get no subscription token", counted: "clients report failures at the stage subscribe", next: reporters, shareMin: commonShare, sudden: true, stated: true}
 	case pushdapi.ReportedHandler:
-		return &effect{code: kind, text: "fail to handle their messages", counted: "clients report failures at the stage handler", next: "pushctl top --group-by client", shareMin: commonShare, sudden: true, stated: true}
+		return &effect{code: kind, text: "fail to handle their messages", counted: "clients report failures at the stage handler", next: reporters, shareMin: commonShare, sudden: true, stated: true}
 	case pushdapi.RequestUnverified:
-		return &effect{code: "clients_unverified", text: "may be unserved", counted: "no token or back end vouches for their reports", shareMin: commonShare, sudden: true, stated: true, unproven: true}
+		return &effect{code: "clients_unverified", text: "may be unserved", counted: "no token or back end vouches for their names", shareMin: commonShare, sudden: true, stated: true, unproven: true}
 
 	case pushdapi.RequestLatePublish:
 		return &effect{code: "backend_late", requests: "messages", of: publish, text: "are published late", counted: "the back end is behind its events", next: "pushctl top tokens", shareMin: commonShare, stated: true}
-	case pushdapi.RequestClock:
-		return &effect{code: "backend_clock", requests: "messages", of: publish, text: "have a doubtful event time", counted: "the back end's clock seems wrong", shareMin: commonShare, stated: true, unproven: true}
 	case publish:
 		return &effect{code: "publishes_refused", requests: "messages", of: publish, text: "are refused", counted: "the server API refuses requests", next: top, shareMin: commonShare}
 	case pushdapi.RequestAPITLS:
@@ -124,7 +130,7 @@ func isAmbiguous(k key) bool {
 // isListed reports whether the users with a failure count only once they have stayed out; see package lockout. Every
 // client fails for a moment when it changes its network.
 func isListed(kind string) bool {
-	return kind == pushdapi.ReportedToken || kind == pushdapi.ReportedConnect
+	return kind == pushdapi.ReportedToken || kind == pushdapi.ReportedConnect || kind == pushdapi.ReportedMisdirected
 }
 
 // routine reports whether every client has a failure with this reason now and then, as when its token expires or it

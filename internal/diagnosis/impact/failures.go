@@ -9,6 +9,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/diagnosis/chance"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/cohort"
 	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
@@ -37,9 +38,9 @@ func (a *assessment) measure(e *effect, failures []*series, steps int) (h harm) 
 	if e.requests != "" {
 		return a.measureRequests(e, failures, min(steps, recentSteps))
 	}
-	h.failed = victims(failures)
-	if hidden := a.hiddenVictims(failures); hidden > 2*h.failed {
-		h.failed = hidden
+	h.failed = max(victims(failures), a.hiddenVictims(failures))
+	if failures[0].Kind == pushdapi.ReportedMisdirected {
+		h.failed = math.Round(h.failed * a.loginsPerSample())
 	}
 	population := a.population(e, failures[0].key)
 	connected, usual := a.of(population).now(), math.Round(a.usualOf(population))
@@ -104,7 +105,7 @@ func (a *assessment) measureRequests(e *effect, failures []*series, steps int) (
 	case id.Kind == pushdapi.RequestTest:
 		// A firewall may always keep the nodes from the public address and from each other's API.
 		h.share = h.failed / h.of
-		h.enough = id.Part == pushdapi.TestRoute || id.Part == pushdapi.TestStore || a.usualOf(key{Kind: id.Kind, Part: id.Part}) > 0
+		h.enough = id.Part == pushdapi.TestRoute || id.Part == pushdapi.TestStore || a.usualOf(key{Kind: id.Kind, Part: id.Part}) >= passesMin
 	case id.Kind == pushdapi.RequestAPITLS || id.Part == unknownToken: // scanners cause these too
 		rejected := id.Part == unknownToken || id.Reason == "refused" || id.Reason == "left"
 		h.enough = h.enough && rejected && a.successes(e.of, "", "").last(lastingSteps).sum() == 0
@@ -148,7 +149,6 @@ func (a *assessment) assessFailure(id key, e *effect, failures []*series) {
 	if risen == nil || e.chronic && a.young {
 		return
 	}
-	a.distrustTestLogin(id, steps)
 	h := a.measure(e, risen, steps)
 	if !isHarmful(e, h, open != nil) {
 		a.noticeUntested(id, risen)
@@ -172,7 +172,8 @@ func (a *assessment) assessFailure(id key, e *effect, failures []*series) {
 	}
 	open.Named = open.Named || e.beforeLogin && a.listed(open) >= namedPart*h.failed
 	describeFailure(open, e, h, risen, steps)
-	open.Evidence += a.contrast(open, e)
+	open.Evidence += a.describeSamples(id)
+	open.Common = cohort.Common(victimsOf(risen), a.tables)
 	a.describeUnsent(open, h)
 	a.await(open, e)
 }
@@ -207,16 +208,12 @@ func isHarmful(e *effect, h harm, isOpen bool) bool {
 	return h.exceeds(e.shareMin) && (e.requests != "" || now.Z(now.Past(strayPart*max(e.shareMin, commonShare))) >= zMin)
 }
 
-// contrast points at the nodes themselves if only they refuse logins.
-func (a *assessment) contrast(open *entry, e *effect) string {
-	logins := a.series[key{Kind: pushdapi.RequestConnect, App: open.App}]
-	if !e.beforeLogin || e.stated || logins == nil || len(logins.nodes) == 0 || len(open.Nodes) == 0 {
-		return ""
+// victimsOf returns the cohorts of the users who have some failures.
+func victimsOf(failures []*series) (all []cohort.Row) {
+	for _, s := range failures {
+		all = append(all, s.victims...)
 	}
-	if slices.ContainsFunc(open.Nodes, func(node string) bool { return slices.Contains(logins.nodes, node) }) {
-		return ""
-	}
-	return "; the other nodes accept logins, so first compare the files and settings of " + open.Nodes[0] + " with theirs"
+	return all
 }
 
 // joinRenamed ends each incident whose failures continue under another name, as when a restarted node no longer knows
@@ -271,9 +268,13 @@ func describeFailure(open *entry, e *effect, h harm, risen []*series, steps int)
 		byCount := cmp.Compare(a.counts.last(steps).sum(), b.counts.last(steps).sum())
 		return cmp.Or(cmp.Compare(victims([]*series{a}), victims([]*series{b})), byCount)
 	})
-	open.Symptom = e.symptom && top.Reason != pushdapi.DelayPaced || isSymptom(top.Reason)
+	open.Symptom = e.symptom && top.Reason != pushdapi.DelayPaced && top.Reason != pushdapi.ReconnectNewClient || isSymptom(top.Reason)
+	if top.Reason == pushdapi.ReconnectNewClient {
+		open.Next = "pushctl top users --by reconnects"
+	}
 	if top.Kind == pushdapi.RequestTest {
 		open.Evidence, open.Nodes = top.detail+adviceFor(top.Kind, top.Reason), nil // the nodes that test are not at fault
+		open.Cause = e.subject(top.Kind, top.Part) + " fail" + adviceFor(top.Kind, top.Reason)
 		if isTestLogin(top.key) {
 			open.Next += " " + pushdapi.TestURL(top.Part)
 		}
@@ -292,6 +293,7 @@ func describeFailure(open *entry, e *effect, h harm, risen []*series, steps int)
 	if (isState(top.Kind) || isListed(top.Kind)) && top.counts.last(quietSteps).sum() == 0 {
 		rate = "no new failures, but these users have not been served since"
 	}
+	open.Cause = fmt.Sprintf("%s with the reason %q%s", e.counted, top.Reason, adviceFor(top.Kind, top.Reason))
 	open.Evidence = fmt.Sprintf("%s with the reason %q (%s%s)%s", e.counted, top.Reason, rate, from, explain(top.Kind, top.Reason, top.detail))
 }
 

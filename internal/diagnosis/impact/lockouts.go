@@ -1,6 +1,7 @@
 package impact
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -24,8 +25,9 @@ func (a *assessment) listUsers(before lockout.List, readings []Reading) lockout.
 	for cause, users := range list.Count() {
 		k := key{Kind: cause.Kind, App: cause.App, Reason: cause.Reason}
 		if k.Kind == "" {
-			k = key{Kind: pushdapi.RequestDelay, App: cause.App, Reason: pushdapi.DelayRepeated}
+			k.Kind, k.Reason = pushdapi.RequestDelay, pushdapi.DelayRepeated
 		}
+		k.Reason = cmp.Or(k.Reason, pushdapi.ReconnectNewClient)
 		a.at(k).listed = users
 	}
 	for cause, users := range before.Forgotten(list).Count() {
@@ -53,17 +55,20 @@ func (a *assessment) reported() map[string]int64 {
 	return users
 }
 
-// hiddenVictims estimates the users whose requests are too large to name them. Behind a proxy, they also share an
-// address. Anybody can send such requests, so they count only as far as connections are missing.
-func (a *assessment) hiddenVictims(failures []*series) float64 {
+// hiddenVictims estimates the users behind requests that are too large to name a user, or whose token nobody vouches
+// for. Anybody can send those, so they count only if a known client has the same failure, and as far as users are missing.
+func (a *assessment) hiddenVictims(failures []*series) (users float64) {
 	const retries = 2 // of a client in recentSteps
-	everyone := key{Kind: kindConnections}
 	for _, s := range failures {
-		if s.Kind == pushdapi.RequestInvalid && s.Reason == "head_too_large" && len(s.users) > 0 {
-			return math.Round(min(s.counts.last(recentSteps).sum()/retries, a.usualOf(everyone)-a.connected("")))
+		strangers := pushdapi.SketchCount(a.at(key{Kind: pushdapi.RequestUnverified, App: s.App, Part: pushdapi.StageLogin, Reason: s.Reason}).users)
+		if s.Reason == "head_too_large" {
+			strangers = s.counts.last(recentSteps).sum() / retries
+		}
+		if everyone := (key{Kind: kindConnections, App: s.App}); len(s.users) > 0 && s.Kind != pushdapi.RequestUnverified {
+			users = max(users, min(strangers+victims(failures), a.usualOf(everyone)-a.connected(s.App)))
 		}
 	}
-	return 0
+	return math.Round(users)
 }
 
 // lockedOut returns the number of listed users, and of those whose logins no longer arrive.

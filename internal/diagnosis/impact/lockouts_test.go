@@ -163,19 +163,17 @@ func TestOversizedLoginsBehindAProxy(t *testing.T) {
 	f(400, 5, 1, none)   // one looping client at the end of an event
 }
 
-func TestFailingTestLoginCountsOnlyWhileUsersDoNotLogIn(t *testing.T) {
+func TestFailingTestLoginCountsOnceItHasPassedForAWhile(t *testing.T) {
 	traffic := func(logins uint32, reason string) node {
 		return nodeWith("gw-1", 60, 60).with(key{Kind: kindLogin}, logins, 0).with(key{Kind: pushdapi.RequestTest, Part: "https://cdn.example", Reason: reason}, 1, 0)
 	}
 	r := newReplay()
-	r.expect(t, 20, none, traffic(5, ""))
-	for range 20 {
-		r.expect(t, 1, none, traffic(5, "login"))
-	}
-	if got := describe(r.expect(t, 20, none, traffic(0, "login")).Notices); !strings.Contains(got, "not watched") {
+	r.expect(t, passesMin-1, none, traffic(5, ""))
+	if got := describe(r.expect(t, 20, none, traffic(5, "login")).Notices); !strings.Contains(got, "not watched") {
 		t.Errorf("got the notices %q", got)
 	}
 	r.expect(t, 20, none, traffic(5, ""))
-	r.expect(t, 5, `^critical tests_failing`, traffic(0, "login"))
-	r.expect(t, 2, none, traffic(5, "login"))
+	r.expect(t, 5, `^critical tests_failing`, traffic(5, "login")) // although users log in elsewhere
+	r.expect(t, 100, `^critical tests_failing`, traffic(5, "login"))
+	r.expect(t, 15, none, traffic(5, ""))
 }

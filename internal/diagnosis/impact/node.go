@@ -98,6 +98,8 @@ func harmsOf(s *pushdapi.Stats) []keeperapi.Harm {
 		h := hurtUsers(failures[app], online)
 		if app != "" { // their sketches would make the node's reports too large
 			h = keeperapi.Harm{Kind: h.Kind, App: app, Share: h.Share, Text: h.Text}
+		} else if s.Service != nil {
+			h.HandledSeconds = s.Service.Handled.S10
 		}
 		all = append(all, h)
 	}

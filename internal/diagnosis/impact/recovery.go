@@ -32,8 +32,8 @@ func (a *assessment) recovered(e *entry) bool {
 	switch {
 	case proven:
 		return true
-	case e.ID.Kind == pushdapi.RequestTest: // it is no longer trusted, or has no address or peer left
-		return isTestLogin(e.ID) && a.usualOf(e.ID) == 0 || a.covered == windowSteps && !slices.ContainsFunc(e.Failures, func(k key) bool { return a.of(k).sum() > 0 })
+	case e.ID.Kind == pushdapi.RequestTest: // it has no address or peer left
+		return a.covered == windowSteps && !slices.ContainsFunc(e.Failures, func(k key) bool { return a.of(k).sum() > 0 })
 	}
 	lockedOut := slices.ContainsFunc(e.Failures, func(k key) bool { return a.at(k).listed >= usersMin })
 	return effect.beforeLogin && !lockedOut && a.isBack(key{Kind: kindConnections, App: e.App})

@@ -15,7 +15,7 @@ func TestReportsCountOnlyWhileTheirUsersStayOut(t *testing.T) {
 	var reports, logins []lockout.Attempt
 	for user := range uint32(60) {
 		reports = append(reports, lockout.Attempt{User: user + 1, Kind: pushdapi.ReportedToken, Reason: "timeout"})
-		logins = append(logins, lockout.Attempt{User: user + 1})
+		logins = append(logins, lockout.Attempt{User: user + 1, Confirmed: true})
 	}
 	reporting, returning := quiet.with(key{Kind: pushdapi.ReportedToken, Reason: "timeout"}, 60, 60), nodeWith("gw-1", 200, 200).with(key{Kind: pushdapi.RequestConnect}, 60, 0)
 	reporting.Attempts, returning.Attempts = lockout.Report{"": {All: reports}}, lockout.Report{"": {All: logins}}
@@ -66,11 +66,80 @@ func TestRolloutsSeeEachNodesPartOfTheReports(t *testing.T) {
 	}
 }
 
-func TestLateBackEndIsAnIncidentAndAWrongClockANotice(t *testing.T) {
+func TestLateBackEndIsAnIncident(t *testing.T) {
 	base := nodeWith("gw-1", 100, 100).with(key{Kind: pushdapi.RequestPublish, Part: "shop"}, 50, 0)
 	newReplay().expect(t, 4, `^critical backend_late: 100 % of the messages of the token shop`, base.with(key{Kind: pushdapi.RequestLatePublish, Part: "shop", Reason: "event_time"}, 50, 0))
-	got := newReplay().expect(t, 30, none, base.with(key{Kind: pushdapi.RequestClock, Part: "shop", Reason: "ahead"}, 50, 0))
-	if !strings.Contains(describe(got.Notices), "clock seems wrong") {
-		t.Errorf("got the notices %q", describe(got.Notices))
+}
+
+func TestSlowHandlersAreAnIncidentOnceThatLasts(t *testing.T) {
+	r, base := newReplay(), nodeWith("gw-1", 100, 100)
+	slow := key{Kind: pushdapi.RequestUnhandled, Reason: "timeout"}
+	r.expect(t, 20, none, base)
+	r.expect(t, 1, none, base.with(slow, 100, 100)) // one slow response of the back end
+	r.expect(t, 5, none, base.with(slow, 0, 100))
+	r.expect(t, 4, `^critical handlers_slow: about 30 of 100 users`, base.with(slow, 30, 30))
+}
+
+func TestIncidentStaysCriticalUntilItEnds(t *testing.T) {
+	r, base := newReplay(), nodeWith("gw-1", 100, 100)
+	failing := key{Kind: pushdapi.ReportedHandler, Reason: "error"}
+	r.expect(t, 20, `^warning`, base.with(failing, 24, 24))
+	r.expect(t, 1, `^critical`, base.with(failing, 26, 26))
+	r.restart(t)
+	if got := r.expect(t, 20, `^critical client_handler: about 24 of`, base.with(failing, 24, 24)).Incidents[0]; got.Peak != 0.26 || strings.ContainsAny(got.Cause, "0123456789") {
+		t.Errorf("got %+v", got)
 	}
+	r.expect(t, 5, none, base)
+	r.expect(t, 1, `^warning`, base.with(failing, 24, 24))
+}
+
+func TestForeignTokensCountOnlyAsFarAsUsersAreMissing(t *testing.T) {
+	f := func(connected, known uint32, want string) {
+		t.Helper()
+		r := newReplay()
+		r.expect(t, 30, none, nodeWith("gw-1", 200, 200))
+		refusing := nodeWith("gw-1", connected, connected).with(key{Kind: pushdapi.RequestConnect, Reason: "signature"}, 60, known).
+			with(key{Kind: pushdapi.RequestUnverified, Part: pushdapi.StageLogin, Reason: "signature"}, 60, 60)
+		if got := r.expect(t, 6, want, refusing); !strings.Contains(describe(got.Notices), "another installation") {
+			t.Errorf("got the notices %q", describe(got.Notices))
+		}
+		for _, h := range Harms(&pushdapi.Stats{Series: refusing.Series, Service: &pushdapi.Service{Users: int64(connected)}}) {
+			if h.Part > float64(known) {
+				t.Errorf("a rollout sees %+v", h)
+			}
+		}
+	}
+	f(200, 0, none)
+	f(200, 1, none)
+	f(100, 0, none) // an event ends
+	f(140, 5, `^critical connects_refused: about (5\d|60) of`)
+}
+
+func TestSamplesThroughReportURL(t *testing.T) {
+	sampling := func(arrived uint32) node {
+		n := nodeWith("gw-1", 1000, 1000).with(key{Kind: pushdapi.RequestSample, Part: pushdapi.SampleOffered}, 100, 0).
+			with(key{Kind: pushdapi.RequestSample, Part: pushdapi.SampleAsked}, 10, 0).with(key{Kind: pushdapi.RequestSample, Part: pushdapi.SampleArrived}, arrived, 0)
+		n.Attempts = lockout.Report{}
+		return n
+	}
+	reporting := func(kind, reason string, users uint32) node {
+		n := sampling(10).with(key{Kind: kind, Reason: reason}, users, users)
+		var all []lockout.Attempt
+		for user := range users {
+			all = append(all, lockout.Attempt{User: user + 1, Kind: kind, Reason: reason})
+		}
+		n.Attempts = lockout.Report{"": {All: all}}
+		return n
+	}
+	r := newReplay()
+	for _, step := range []struct {
+		arrived uint32
+		missing bool
+	}{{9, false}, {0, true}, {10, false}} {
+		if got := describe(r.expect(t, 10, none, sampling(step.arrived)).Notices); strings.Contains(got, "reports_missing") != step.missing {
+			t.Errorf("with %d of 10 samples: got the notices %q", step.arrived, got)
+		}
+	}
+	newReplay().expect(t, 12, `client_misdirected: about 200 of .*"wrong_user"`, reporting(pushdapi.ReportedMisdirected, pushdapi.WrongUser, 20))
+	newReplay().expect(t, 12, `client_token: about 100 of .* confirmed about 1,200 logins`, reporting(pushdapi.ReportedToken, "timeout", 100))
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/diagnosis/cohort"
 	"github.com/pushfleet/pushfleet/internal/diagnosis/lockout"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/trend"
 	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
@@ -43,6 +44,8 @@ type State struct {
 	Unwatched  bool             `json:"unwatched,omitempty"`   // see pushdapi.Impact
 	TestLogins map[string]bool  `json:"test_logins,omitempty"` // likewise
 	Reported   map[string]int64 `json:"reported,omitempty"`    // likewise
+	Samples    pushdapi.Samples `json:"samples,omitzero"`
+	Trend      trend.Trend      `json:"trend,omitzero"`
 }
 
 // entry is an open incident.
@@ -70,6 +73,7 @@ type assessment struct {
 	accepted []key // the IDs of the incidents that have just become the usual state
 	cohorts  cohort.State
 	notices  []pushdapi.Incident
+	samples  pushdapi.Samples
 }
 
 // Next returns the state after one more step. by is the node that assesses, and complete says that every node that it
@@ -90,23 +94,29 @@ func (s *State) Next(now time.Time, by string, readings []Reading, complete bool
 		}
 	}
 	lockouts := a.listUsers(s.Lockouts, readings)
+	a.countSamples(s.Samples)
 	a.findFalls()
 	a.assessFailures()
 	a.joinRenamed()
 	a.assessLogins()
-	a.assessCohorts(&s.Cohorts, readings)
+	a.assessCohorts(&s.Cohorts)
 	a.assessCut(s.Cohorts.Usual().Silent)
 	a.open = slices.DeleteFunc(a.open, a.recovered)
 	a.noticeFalls()
 	a.learn()
 
 	next := &State{Format: Format, Round: s.Round + 1, At: now, By: by, Nodes: len(readings), Usual: a.levels(), Notices: a.notices, Cohorts: a.cohorts,
-		Lockouts: lockouts, TestLogins: a.testLogins(), Reported: a.reported()}
+		Lockouts: lockouts, TestLogins: a.testLogins(), Reported: a.reported(), Samples: a.samples, Trend: s.Trend}
+	if steps := min(a.known, recentSteps); steps > 0 {
+		rate := func(kind string) float64 { return a.successes(kind, "", "").last(steps).mean() / Step.Seconds() }
+		next.Trend = s.Trend.Add(pushdapi.Activity{At: now, Users: int64(a.connected("")), Logins: rate(kindLogin), Deliveries: rate(kindDelivered)})
+	}
 	next.Unwatched = len(next.TestLogins) == 0 && a.known == windowSteps
 	for _, e := range a.open {
 		a.describeMissing(e)
 		a.addUp(e)
 		e.returnIfGrown()
+		e.Peak = max(e.Peak, e.Share)
 		next.Open = append(next.Open, *e)
 	}
 	slices.SortStableFunc(next.Open, func(a, b entry) int { return cmp.Compare(b.Share, a.Share) })
@@ -119,7 +129,10 @@ func (s *State) Impact() *pushdapi.Impact {
 		return nil
 	}
 	impact := &pushdapi.Impact{At: s.At, By: s.By, Nodes: s.Nodes, Notices: s.Notices, UsualSilent: s.Cohorts.Usual().Silent,
-		LockedOut: s.lockedOut(), Unwatched: s.Unwatched, TestLogins: s.TestLogins, Reported: s.Reported}
+		LockedOut: s.lockedOut(), Unwatched: s.Unwatched, TestLogins: s.TestLogins, Reported: s.Reported, Samples: s.Samples, Activity: s.Trend.Ends()}
+	if i := slices.IndexFunc(s.Usual, func(l level) bool { return l.key == key{Kind: kindConnections} }); i >= 0 {
+		impact.UsualUsers = int64(s.Usual[i].Count)
+	}
 	for i := range s.Open {
 		switch e := &s.Open[i]; {
 		case !e.Acknowledged:
@@ -152,7 +165,7 @@ func (e *entry) isLike(other *entry) bool { return e.App == other.App && e.Code 
 func (e *entry) incident() pushdapi.Incident {
 	i := e.Incident
 	i.Severity = pushdapi.SeverityWarning
-	if i.Share >= CriticalShare {
+	if max(i.Peak, i.Share) >= CriticalShare {
 		i.Severity = pushdapi.SeverityCritical
 	}
 	if e.Together > 0 {

@@ -12,25 +12,15 @@ func isTestLogin(k key) bool {
 	return k.Kind == pushdapi.RequestTest && !slices.Contains([]string{pushdapi.TestRoute, pushdapi.TestStore, pushdapi.TestAPI}, k.Part)
 }
 
-// distrustTestLogin forgets that a test login has ever passed if real users log in while it fails, as they do behind a
-// filter for bots. The first of the steps may have logins from before the failure.
-func (a *assessment) distrustTestLogin(id key, steps int) {
-	var usual float64
-	for k, l := range a.usual {
-		if k.Kind == kindLogin {
-			usual += l.Count
-		}
-	}
-	if isTestLogin(id) && a.successes(kindLogin, "", "").last(min(steps-1, lastingSteps)).mean() > stoppedShare*usual {
-		a.set(id, 0)
-	}
-}
+// passesMin is the number of steps in which a test must have passed before its failure is an incident. A filter for
+// bots lets the first few requests through.
+const passesMin = 5
 
 // noticeUntested reports a failing test login that says nothing about the users.
 func (a *assessment) noticeUntested(id key, risen []*series) {
-	if isTestLogin(id) && a.usualOf(id) == 0 {
+	if isTestLogin(id) && a.usualOf(id) < passesMin {
 		a.notices = append(a.notices, pushdapi.Incident{Code: effectOf(id.Kind).code, Evidence: risen[0].detail, Next: "pushctl check " + pushdapi.TestURL(id.Part),
-			Message: testSubject(id.Part) + " have never passed or fail while users log in, so that address is not watched"})
+			Message: testSubject(id.Part) + " have never passed for long, so that address is not watched"})
 	}
 }
 

@@ -50,7 +50,7 @@ func TestUsersWithoutTheirRoomCountUntilTheyAreServed(t *testing.T) {
 	r.expect(t, 1, `^critical subscribes_refused: about 24 of 40 users`, base.with(refused, 24, 24))
 	othersSucceed := base.with(key{Kind: pushdapi.RequestSubscribe}, 5, 0).with(key{Kind: pushdapi.RequestConnect}, 5, 0)
 	r.expect(t, 600, `about 24 of 40 users.*have not been served since`, othersSucceed.with(refused, 0, 24))
-	r.expect(t, 1, `^warning subscribes_refused: about 4 of 40`, othersSucceed.with(refused, 0, 4))
+	r.expect(t, 1, `^critical subscribes_refused: about 4 of 40`, othersSucceed.with(refused, 0, 4))
 	r.expect(t, 1, none, othersSucceed)
 }
 

@@ -105,9 +105,9 @@ func (a *assessment) learn() {
 		case frozen[s.key] || !hasLevel(s.key):
 		case s.Reason != "":
 			a.learnBackground(s)
-		case s.Kind == pushdapi.RequestTest: // its level only says that the test has passed before
+		case s.Kind == pushdapi.RequestTest: // its level counts the steps in which the test has passed
 			if s.counts.now() > 0 {
-				a.set(s.key, 1)
+				a.set(s.key, min(passesMin, a.usualOf(s.key)+1))
 			}
 		case s.Kind != kindLeave && a.known >= recentSteps:
 			a.learnSuccess(s.key, s.counts.last(a.known))

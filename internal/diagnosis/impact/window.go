@@ -24,6 +24,13 @@ type Reading struct {
 
 	Cohorts  cohort.Table   `json:"cohorts,omitzero"`
 	Attempts lockout.Report `json:"attempts"`
+	Victims  []victimRows   `json:"victims,omitempty"`
+}
+
+// victimRows has the cohorts of the users who have one failure.
+type victimRows struct {
+	key
+	Rows []cohort.Row `json:"rows"`
 }
 
 // ReadingOf returns the reading in a sample that has passed History.Record, without its cohorts.
@@ -43,11 +50,16 @@ func (s *State) Reading(sample *pushdapi.Stats) Reading {
 	r := ReadingOf(sample)
 	if !sample.Shadow {
 		r.Cohorts = s.Cohorts.Table(sample.Node, sample.Sampled)
-		answering := map[uint32]bool{}
+		connected := map[uint32]pushdapi.SampledUser{}
 		for _, u := range sample.Sampled {
-			answering[u.Hash] = u.State != pushdapi.UserSilent
+			connected[u.Hash] = u
 		}
-		r.Attempts = s.Lockouts.Select(sample.Attempts, func(user uint32) bool { return answering[user] })
+		for _, failure := range sample.Failures {
+			if rows := cohort.Victims(sample.Node, &failure, connected); rows != nil {
+				r.Victims = append(r.Victims, victimRows{failure.SeriesKey, rows})
+			}
+		}
+		r.Attempts = s.Lockouts.Select(sample.Attempts, func(user uint32) bool { return connected[user].State != pushdapi.UserSilent })
 	}
 	return r
 }
@@ -98,11 +110,13 @@ type series struct {
 	forgotten      float64 // users who have left that list in this step, although they were not served
 	source, detail string
 	nodes          []string // that have counted something recently
+	victims        []cohort.Row
 }
 
 // window is the last minute of a fleet.
 type window struct {
 	series map[key]*series
+	tables []cohort.Table
 	taking []string // the nodes that take clients
 	// covered is the number of steps that some node knows, and known the number that all nodes know. A failure counts
 	// in any step, but a low count of successes means something only in a known step.
@@ -123,6 +137,10 @@ func windowOf(readings []Reading, complete bool) *window {
 		for _, one := range inUsers(r.Series) {
 			w.add(r.Node, &one)
 		}
+		for _, v := range r.Victims {
+			w.at(v.key).victims = append(w.at(v.key).victims, v.Rows...)
+		}
+		w.tables = append(w.tables, r.Cohorts)
 		if !r.Closed {
 			w.taking = append(w.taking, r.Node)
 		}

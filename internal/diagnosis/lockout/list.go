@@ -1,6 +1,7 @@
 // Package lockout keeps the fleet's list of the users who cannot get in, whether or not they are connected. A user is
-// locked out after a refusal, until any node admits them. A user is stuck while they keep returning to any node with
-// the same position.
+// locked out after a refusal, until any node admits them. After a report of their client, only that client's
+// confirmation lets them off the list. A user is stuck while they keep returning to any node with the same position, or
+// with new clients of the same page.
 //
 // Each node collects its recent attempts in a Log, and List.Next merges the reports of all nodes. Both are bounded: if
 // there are too many users, they keep only a Sample. The package does no I/O and reads no clock.
@@ -20,9 +21,13 @@ const (
 	returnSteps  = 7  // likewise, after the last return with a position
 
 	sessionsMin = 3   // with the same position; two may be two tabs
+	restartsMin = 6   // of a page, without a step in which no node reports one
 	entriesMax  = 256 // of one application
 	reportedMax = 4 * attemptsMax
 )
+
+// refusedByNode is pushdapi.RequestConnect. The other kinds of refusals are reports of clients.
+const refusedByNode = "connect"
 
 // Sample selects the users whose hashes begin with that many zero bits.
 type Sample uint8
@@ -97,7 +102,7 @@ func (l List) Next(reports []Report, sources func(app string) float64) List {
 
 // advance applies the attempts of one step to the entries.
 func advance(before []entry, attempts []Attempt) []entry {
-	entries, admitted := map[identity]entry{}, map[uint32]bool{}
+	entries, admitted, confirmed := map[identity]entry{}, map[uint32]bool{}, map[uint32]bool{}
 	for _, e := range before {
 		e.Age++
 		e.Idle++
@@ -106,16 +111,16 @@ func advance(before []entry, attempts []Attempt) []entry {
 	for _, a := range attempts {
 		e, listed := entries[a.identity()]
 		if a.isLogin() {
-			admitted[a.User] = true
+			admitted[a.User], confirmed[a.User] = true, confirmed[a.User] || a.Confirmed
 		} else if listed || a.isRefusal() || a.Replayed {
 			entries[a.identity()] = e.renewed(a)
 		}
 	}
 	maps.DeleteFunc(entries, func(_ identity, e entry) bool {
 		if e.isRefusal() {
-			return admitted[e.User] || e.Idle > refusalSteps
+			return confirmed[e.User] || admitted[e.User] && e.Kind == refusedByNode || e.Idle > refusalSteps
 		}
-		return e.Idle > returnSteps
+		return e.Idle > returnSteps || e.Kind != "" && e.Idle > 0
 	})
 	return slices.SortedFunc(maps.Values(entries), func(a, b entry) int { return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(a.Reason, b.Reason)) })
 }
@@ -126,7 +131,7 @@ func (e entry) renewed(a Attempt) entry {
 	e.Idle = 0
 	if !a.isRefusal() && !e.Stuck && !slices.Contains(e.Sessions, a.Session) {
 		e.Sessions = append(slices.Clip(e.Sessions[max(0, len(e.Sessions)+1-sessionsMax):]), a.Session)
-		e.Stuck = len(e.Sessions) >= sessionsMin && e.Age >= graceSteps // many tabs return together
+		e.Stuck = len(e.Sessions) >= sessionsMin && (a.Kind == "" || len(e.Sessions) >= restartsMin) && e.Age >= graceSteps // many tabs return together
 	}
 	return e
 }
@@ -157,7 +162,7 @@ func (l List) Forgotten(next List) List {
 	return forgotten
 }
 
-// Cause is the latest failure of some users. Kind and Reason are empty for stuck users.
+// Cause is the latest failure of some users. Reason is empty for stuck users.
 type Cause struct{ App, Kind, Reason string }
 
 // Count estimates the listed users by their cause. Each user counts once.

@@ -126,3 +126,36 @@ func TestOneNameFromManySourcesStaysWithinTheLimit(t *testing.T) {
 		t.Errorf("the log has %d attempts", n)
 	}
 }
+
+func TestOnlyTheClientEndsItsReport(t *testing.T) {
+	f := &fleet{connected: true}
+	for range 10 {
+		f.logs[0].Add("", Attempt{User: hash(1), Kind: "client_connect", Reason: "timeout"})
+		f.logs[1].Add("", Attempt{User: hash(1)})
+		f.now += 5 * time.Second
+		f.list = f.list.Next([]Report{f.logs[0].Report(f.now), f.logs[1].Report(f.now)}, func(string) float64 { return 1 })
+	}
+	f.expect(t, 20*time.Second, 1)
+	f.logs[2].Add("", Attempt{User: hash(1), Confirmed: true})
+	f.logs[2].Add("", Attempt{User: hash(1)})
+	f.expect(t, 5*time.Second, 0)
+}
+
+func TestPageThatKeepsRestartingIsStuckAcrossNodes(t *testing.T) {
+	run := func(every time.Duration, want float64) {
+		t.Helper()
+		f := &fleet{}
+		for i := range 8 {
+			f.logs[i%3].Add("", Attempt{User: hash(1), Kind: "reconnect", Position: 7, Session: uint32(i), Replayed: true})
+			if i < 4 || want == 0 {
+				f.expect(t, every, 0)
+			}
+			if i == 5 && want > 0 {
+				f.expect(t, every, want)
+			}
+		}
+		f.expect(t, 30*time.Second, 0)
+	}
+	run(5*time.Second, 1)
+	run(25*time.Second, 0) // a person who navigates
+}

@@ -18,12 +18,14 @@ const (
 type Attempt struct {
 	User uint32 `json:"user"`
 
+	Confirmed bool `json:"confirmed,omitempty"` // the client itself has shown that this login has reached it
+
 	// These describe a refusal. A client can claim any name, so refusals with one Source count as one user.
 	Source uint32 `json:"source,omitempty"`
 	Kind   string `json:"kind,omitempty"`
 	Reason string `json:"reason,omitempty"`
 
-	// These describe a return.
+	// These describe a return. With a Kind, the client is new, and Position stands for the page that has created it.
 	Position uint32 `json:"position,omitempty"`
 	Session  uint32 `json:"session,omitempty"`  // differs for each connection
 	Replayed bool   `json:"replayed,omitempty"` // the client was sent messages, and not only a gap
@@ -34,12 +36,12 @@ func (a *Attempt) isLogin() bool   { return !a.isRefusal() && a.Position == 0 }
 
 // identity is the same for attempts of which only the latest matters.
 type identity struct {
-	client, position uint32
-	refused          bool
+	client, position   uint32
+	refused, confirmed bool
 }
 
 func (a *Attempt) identity() identity {
-	return identity{cmp.Or(a.Source, a.User), a.Position, a.isRefusal()}
+	return identity{cmp.Or(a.Source, a.User), a.Position, a.isRefusal(), a.Confirmed}
 }
 
 // Report has a node's recent attempts for each application.

@@ -99,6 +99,35 @@ func (f *facts) losses() (kind Kind, cause, text string) {
 	return kind, cause, strings.Join(sentences, " ")
 }
 
+// beyondSocket describes a harm that watching the connection cannot show, because it happens in the application or has
+// happened before the watch. text is empty without one.
+func (f *facts) beyondSocket() (kind Kind, cause, text string) {
+	reconnect := f.harm(pushdapi.RequestReconnect)
+	switch {
+	case f.harm(pushdapi.RequestUnhandled) != nil:
+		return Client, Handler, "The application's handler is slow: it has not finished a message within 3 s of its arrival."
+	case f.harm(pushdapi.ReportedHandler) != nil:
+		return Client, Handler, "The client reports that the application's handler fails."
+	case reconnect != nil && reconnect.Reason == pushdapi.ReconnectNewClient:
+		return Client, Reconnects, "The page keeps creating new clients, and each skips the messages since the previous one."
+	case reconnect != nil:
+		return Network, Reconnects, "Messages have waited while the client was trying to connect."
+	case f.delayedBy(pushdapi.DelayTransit) > 0:
+		return Fleet, f.delay().Stage, "They are already late when they reach this node: a late back end, a link or the store delays them."
+	}
+	return "", "", ""
+}
+
+// handledSentence ends the verdict on a connection whose client sends receipts.
+func (f *facts) handledSentence() string {
+	s := f.w.Conn.Service
+	if s == nil || s.Handled.S100 == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" From publish to handled, its latest messages took %s over 1 s, %s over 10 s and %s over 100 s.",
+		units.Seconds(s.Handled.S1), units.Seconds(s.Handled.S10), units.Seconds(s.Handled.S100))
+}
+
 func refusalSentence(h pushdapi.Harm, ago string) string {
 	group := "a group"
 	if h.Group != "" {

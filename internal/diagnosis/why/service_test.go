@@ -28,6 +28,19 @@ func TestVerdictFollowsTheMeasureOfService(t *testing.T) {
 	f(0, pushdapi.Harm{Kind: pushdapi.RequestDeliver, Reason: "overflow", Seconds: 8}, Lost, "overflow", "drop")
 	f(0, pushdapi.Harm{Kind: pushdapi.RequestDelay, Reason: pushdapi.DelayQueue, Seconds: 8}, Healthy, "", "not delayed")
 	f(0, pushdapi.Harm{Kind: pushdapi.RequestUnacked, Reason: "timeout", Seconds: 12}, Client, Unacked, "not acknowledged", "12 s")
+	f(0, pushdapi.Harm{Kind: pushdapi.RequestUnhandled, Reason: "timeout"}, Client, Handler, "handler is slow")
+	f(0, pushdapi.Harm{Kind: pushdapi.ReportedHandler, Reason: "error"}, Client, Handler, "handler fails")
+	f(0, pushdapi.Harm{Kind: pushdapi.RequestReconnect, Reason: pushdapi.ReconnectNewClient}, Client, Reconnects, "new clients")
+	f(9, pushdapi.Harm{Kind: pushdapi.RequestReconnect, Reason: pushdapi.ReconnectWaited}, Network, Reconnects, "9 s late", "trying to connect")
+	f(10, pushdapi.Harm{Kind: pushdapi.RequestDelay, Reason: pushdapi.DelayTransit}, Fleet, pushdapi.StageLink, "10 s late", "late back end")
+}
+
+func TestOpenIncidentExplainsWhatTheWatchCannot(t *testing.T) {
+	e := seen(func(w *pushdapi.Watched) { w.WaitSeconds = 10 })
+	e.Incident = &pushdapi.Incident{Message: "about 30 of 90 users read over 1 s late", Evidence: "a proxy lags"}
+	if v := Judge(e); !strings.Contains(v.Sentence, "likely cause: a proxy lags") || v.Try[0].Command != "pushctl status" {
+		t.Errorf("got %+v", v)
+	}
 }
 
 func TestNodeIsNotBlamedForFarMoreThanItsDelay(t *testing.T) {

@@ -168,7 +168,9 @@ func (f *facts) healthySentence() string {
 }
 
 func (f *facts) unsureSentence(top, next *Candidate) string {
-	switch {
+	switch i := f.e.Incident; {
+	case i != nil:
+		return fmt.Sprintf("The connection is delayed (%s%s) during an incident, in which %s. Its likely cause: %s.", f.waiting(), f.owes(ago), i.Message, i.Evidence)
 	case !f.socket:
 		return "Messages are queued, but the socket's statistics are unavailable, so the cause may be the client or the network."
 	case top.Score < ScoreLikely:
@@ -200,6 +202,10 @@ func (f *facts) hints(kind Kind, cause string) (try []pushdapi.Hint) {
 	case Refused, Lost:
 		hint("check other connections", "pushctl top --by lost")
 	case Client:
+		if cause == Handler {
+			hint("check other connections", "pushctl top --by handled --group-by client")
+			break
+		}
 		sent()
 		hint("disconnect the client", "pushctl kick %s", c.Conn)
 	case Network:
@@ -210,6 +216,9 @@ func (f *facts) hints(kind Kind, cause string) (try []pushdapi.Hint) {
 	case Fleet:
 		return f.fleetHints()
 	case Unsure:
+		if f.e.Incident != nil {
+			hint("see the incident", "pushctl status")
+		}
 		hint("watch for longer", "pushctl why %s --for 20s", c.Conn)
 	case Node:
 		switch cause {

@@ -21,6 +21,8 @@ type Evidence struct {
 	GC    *GC
 	// Stored counts the messages for the user that have been in the store for a second without reaching the node.
 	Stored int64
+	// Incident is an open incident that may concern the connection.
+	Incident *pushdapi.Incident
 	// Missing is evidence that could not be had.
 	Missing []Missing
 }
@@ -85,9 +87,11 @@ const (
 
 // Causes, by kind.
 const (
-	Slow    = "slow"    // client: reads, less than is sent
-	Stalled = "stalled" // client: takes nothing
-	Unacked = "unacked" // client: does not acknowledge stored messages
+	Slow       = "slow"       // client: reads, less than is sent
+	Stalled    = "stalled"    // client: takes nothing
+	Unacked    = "unacked"    // client: does not acknowledge stored messages
+	Handler    = "handler"    // client: the application finishes its messages late, or fails
+	Reconnects = "reconnects" // client or network: messages wait for a connection, or are skipped
 
 	Loss   = "loss"   // network: segments are lost
 	Full   = "full"   // network: carries less than is sent
@@ -149,12 +153,15 @@ func Judge(e Evidence) Verdict {
 	v := Verdict{Held: f.held(), Candidates: f.candidates(), Missing: e.Missing, AgeSeconds: f.age()}
 	top, next := &v.Candidates[0], &v.Candidates[1]
 	lossKind, lossCause, losses := f.losses()
+	farKind, farCause, far := f.beyondSocket()
 	switch {
 	case e.Seen == nil:
 		v.Kind, v.Sentence = Unsure, "No data is available for this connection."
 	case f.isSilent() && (v.Held < heldLeast || !decides(top, next)):
 		v.Kind = Client
 		v.Cause = Silent
+	case far != "" && (v.Held < heldLeast || !decides(top, next)):
+		v.Kind, v.Cause, v.Held, v.Sentence = farKind, farCause, 1, far
 	case v.Held < heldLeast && losses != "":
 		v.Kind, v.Cause, v.Held = lossKind, lossCause, 1
 	case v.Held < heldLeast:
@@ -164,7 +171,7 @@ func Judge(e Evidence) Verdict {
 	default:
 		v.Kind, v.Cause, v.Sentence = top.Kind, top.Cause, f.sentence(top)
 	}
-	v.Sentence = strings.TrimSpace(cmp.Or(f.silenceSentence(), f.ageSentence()) + v.Sentence + " " + losses)
+	v.Sentence = strings.TrimSpace(cmp.Or(f.silenceSentence(), f.ageSentence())+v.Sentence+" "+losses) + f.handledSentence()
 	v.Try = f.hints(v.Kind, v.Cause)
 	return v
 }

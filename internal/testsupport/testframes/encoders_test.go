@@ -143,7 +143,7 @@ func writeControlFrames(out *bytes.Buffer) {
 	ref := json.RawMessage("7")
 	f("hello", protocol.Hello{Conn: "0.1.1", Epoch: "k3x9", Heartbeat: 25 * time.Second})
 	f("hello-resumed", protocol.Hello{Conn: "0.1.1", Epoch: "k3x9", Heartbeat: 25 * time.Second, TTLMS: 3600_000, RetryMS: 500, Pos: "k3x9-3", Subscribed: []bool{true, false},
-		Refused: map[string][]int{"forbidden": {1}}, User: "ann", Incomplete: true, AllPositions: true})
+		Refused: map[string][]int{"forbidden": {1}}, User: "ann", Incomplete: true, AllPositions: true, Sample: "5c1d9e02.8f3a61b7"})
 	f("gap-overflow", protocol.Dropped{From: 5, To: 9, Count: 4, Reason: push.DropOverflow.String()})
 	f("gap-last-seq", protocol.Dropped{From: 1<<32 - 1, To: 1<<32 - 1, Count: 1, Reason: push.DropTTL.String()})
 	f("gap-replay", protocol.Gap{After: "k3x9-1", Pos: "k3x9-3"})

@@ -21,6 +21,7 @@ type Receipts struct {
 type Receipt struct {
 	Received   uint64
 	Timely     uint64 // of Received, at most pushdapi.Timely after the publish
+	AgeMicros  uint64 // from the publish until the client had read the message, of Received together
 	Production uint64 // the messages that production wrote to the same connections in that second
 }
 
@@ -77,6 +78,7 @@ func (r *receipts) read(slot int, frame []byte, now time.Time) {
 	}
 	second := r.second(published)
 	second.Received++
+	second.AgeMicros += uint64((arrived - published).Microseconds())
 	if arrived-published <= pushdapi.Timely {
 		second.Timely++
 	}

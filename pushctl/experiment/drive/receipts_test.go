@@ -22,7 +22,7 @@ func TestReceiptsCountAMessageInTheSecondOfItsPublish(t *testing.T) {
 	read(`{"seq":2,"type":"join","group":"g","user":"b"}`, 2500)
 	read(`{"type":"gap","count":5}`, 2500)
 	r.expect(time.Second, 3)
-	want := []Receipt{{Received: 2, Timely: 1}, {Received: 1, Production: 3}, {Received: 2, Timely: 2}}
+	want := []Receipt{{Received: 2, Timely: 1, AgeMicros: 2_001_000}, {Received: 1, AgeMicros: 8e6, Production: 3}, {Received: 2, Timely: 2}}
 	if !slices.Equal(r.all.Seconds, want) {
 		t.Errorf("got %v, want %v", r.all.Seconds, want)
 	}

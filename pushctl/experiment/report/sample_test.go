@@ -37,6 +37,8 @@ func level(name string) (v, noise float64) {
 		return 1, 0
 	case verdict.Connections:
 		return 2410, 0
+	case verdict.Handled:
+		return 0.0008, 0.1
 	case verdict.GCPause:
 		return 41e-6, 0.2
 	case verdict.SchedWait:

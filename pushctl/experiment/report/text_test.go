@@ -125,7 +125,7 @@ func TestTradeOffIsNamed(t *testing.T) {
 
 func TestLossLeadsTheReport(t *testing.T) {
 	r := sample(map[string]float64{verdict.DeliverP50: -0.5, verdict.Received: -0.21, verdict.Timely: -0.21})
-	e := &r.Trials[0].Verdict.Effects[len(verdict.Metrics())-2]
+	e := &r.Trials[0].Verdict.Effects[len(verdict.Metrics())-3]
 	e.Owed, e.Difference = 6868, -1448
 	golden(t, "loss.txt", text(t, r))
 	if r.Recommended() != nil {

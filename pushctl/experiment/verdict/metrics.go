@@ -18,6 +18,7 @@ const (
 	Connections    = "connections"      // open connections without long polls / none
 	Received       = "received"         // messages that the clients read / the same, or with alternating windows the messages that production delivered
 	Timely         = "timely"           // messages that the clients read within 1 s of the publish / as for Received
+	Handled        = "handled"          // seconds from the publish until the clients had read the messages / messages that they read
 )
 
 // Metrics returns what an experiment measures. Reports keep this order, so add new metrics at the end.
@@ -38,6 +39,7 @@ func Metrics() []Metric {
 		{Name: Connections, Title: "connections", Unit: Count, Better: 1, Min: 0.5, Absolute: true, Unlike: 0.005, Exact: true, Gauge: true},
 		{Name: Received, Title: "received", Unit: Ratio, Better: 1, Min: clearShare, Absolute: true, Exact: true, Messages: true},
 		{Name: Timely, Title: "received within 1 s", Unit: Ratio, Better: 1, Min: clearShare, Absolute: true, Exact: true, Messages: true, Stalls: 2},
+		{Name: Handled, Title: "publish to handled", Unit: Seconds, Better: -1, Min: 0.10, Floor: 1e-3, Watch: true, Unlike: 0.2, Slack: 1e-3},
 	}
 }
 

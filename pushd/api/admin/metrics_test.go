@@ -206,8 +206,8 @@ func TestCardinality(t *testing.T) {
 	if d := cmp.Diff(none, list(odd)); d != "" {
 		t.Errorf("words that nobody declared make series:\n%s", d)
 	}
-	if len(none) > 423 {
-		t.Errorf("%d series of a node with 3 loops, want at most 423", len(none))
+	if len(none) > 429 {
+		t.Errorf("%d series of a node with 3 loops, want at most 429", len(none))
 	}
 }
 

@@ -25,10 +25,11 @@ func TestDomainThatLeadsNowhereIsAnIncident(t *testing.T) {
 	pebble := testacme.Start(t, "10.77.0.1", 443)
 	pebble.Resolve(j.lan.Addr("n1"))
 	host := j.setUp("n1", append([]string{"init"}, pebble.Flags()...)...)
-	testlan.Eventually(t, "test logins pass", func() bool {
+	testlan.Eventually(t, "test logins pass five times", func() bool {
 		s := host.stats()
 		return s != nil && slices.ContainsFunc(s.Series, func(one pushdapi.Series) bool {
-			return one.SeriesKey == pushdapi.SeriesKey{Kind: pushdapi.RequestTest, Part: testacme.Domain}
+			passes := slices.DeleteFunc(one.Counts, func(n uint32) bool { return n == 0 })
+			return one.SeriesKey == pushdapi.SeriesKey{Kind: pushdapi.RequestTest, Part: testacme.Domain} && len(passes) >= 5
 		})
 	})
 	j.file(hosts, "10.77.0.1 "+testacme.Domain+"\n")

@@ -22,6 +22,7 @@ type Hello struct {
 	User         string           // for a client that cannot read its token
 	Incomplete   bool             // the connection has yet to join the groups that its user follows
 	AllPositions bool             // the node has accepted ?gpos=
+	Sample       string           // asks the client for a report of its login, which repeats this text
 }
 
 // Dropped says that Count of the frames From to To were dropped from the queue.

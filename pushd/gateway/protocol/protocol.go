@@ -74,6 +74,16 @@ type Command struct {
 	Echo    bool   // publish: the sender gets the message too
 
 	Times bool // history: the client wants the time of each message
+
+	Receipt Receipt // ack, ping
+}
+
+// Receipt says how a client's application has handled its messages since the last receipt. The times count from the
+// arrival of each message at the client. The zero value stands for no receipt.
+type Receipt struct {
+	Messages  uint32 // that were finished
+	TotalMS   uint32 // of those messages together
+	LongestMS uint32 // of those, and of the messages that are not finished yet
 }
 
 // Pass allows a connection to join one group, whatever its tokens say.

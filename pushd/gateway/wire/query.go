@@ -50,6 +50,10 @@ func readQuery(r *Request, raw string) *HTTPError {
 	}
 	r.Client = clientOfQuery(q)
 	r.Reports = q.Get("reports") == "1"
+	waited, err := strconv.ParseInt(q.Get("waited"), 10, 64)
+	r.Receipts = err == nil && r.Proto == push.ProtoWS
+	r.Waited = time.Duration(min(max(0, waited), waitedMax.Milliseconds())) * time.Millisecond
+	r.Page, r.Samples = q.Get("page"), q.Get("samples") == "1"
 	r.Guest = q.Get("guest") == "1"
 	r.NoTries = q.Get("tries") == "0"
 	r.NoAck = q.Get("ack") == "0"

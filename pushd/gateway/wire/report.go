@@ -21,22 +21,23 @@ const (
 	waitedMax   = 24 * time.Hour
 )
 
-// ParseReport reads a client's report of a failure, and the token that comes with it, if any. It ignores unknown fields.
+// ParseReport reads a client's report, and the token that comes with it, if any. It ignores unknown fields.
 func ParseReport(text []byte) (_ pushdapi.Report, token string, _ error) {
 	var r struct {
-		Stage, Reason, Client, ID, Token string
-		WaitedMS                         int64 `json:"waited_ms"`
+		Stage, Reason, Client, ID, Token, Sample string
+		WaitedMS                                 int64 `json:"waited_ms"`
 	}
 	switch {
 	case len(text) > ReportMax || json.Unmarshal(text, &r) != nil:
 		return pushdapi.Report{}, "", fmt.Errorf("a report must be one JSON object of at most %d bytes, with a whole number in waited_ms", ReportMax)
+	case r.Stage == pushdapi.StageOpen:
 	case !slices.Contains(pushdapi.ReportStages(), r.Stage):
-		return pushdapi.Report{}, "", errors.New("the stage must be one of " + strings.Join(pushdapi.ReportStages(), ", "))
+		return pushdapi.Report{}, "", errors.New("the stage must be one of " + strings.Join(append(pushdapi.ReportStages(), pushdapi.StageOpen), ", "))
 	case !slices.Contains(pushdapi.ReportReasons(), r.Reason):
 		return pushdapi.Report{}, "", errors.New("the reason must be one of " + strings.Join(pushdapi.ReportReasons(), ", "))
 	}
 	return pushdapi.Report{Stage: r.Stage, Reason: r.Reason, WaitedMS: min(max(0, r.WaitedMS), waitedMax.Milliseconds()),
-		Client: strings.Clone(clientOfAgent(r.Client)), ID: r.ID[:min(len(r.ID), reportIDMax)]}, r.Token, nil
+		Client: strings.Clone(clientOfAgent(r.Client)), ID: r.ID[:min(len(r.ID), reportIDMax)], Sample: r.Sample}, r.Token, nil
 }
 
 // isReport reports whether a request is POST with ?report=1 on a path of clients.

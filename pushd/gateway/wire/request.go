@@ -63,6 +63,11 @@ type Request struct {
 	Report   []byte
 	Reports  bool // ?reports=1: the client reports its failures
 
+	Receipts bool          // ?waited= is present: the client sends receipts
+	Waited   time.Duration // ?waited=MS: for how long the client has tried to connect
+	Page     string        // ?page=: the same for all clients that one page has created
+	Samples  bool          // ?samples=1: the client has a reportUrl
+
 	Dispatch bool         // it only asks where to connect
 	Region   string       // ?region=, for that
 	Network  push.Network // ?network=; none for a poll

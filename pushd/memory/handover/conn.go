@@ -80,6 +80,7 @@ const (
 	FlagBackEnd                         // its last request was for the API
 	FlagAllPositions                    // the client has sent ?gpos=
 	FlagReports                         // the client reports its failures
+	FlagReceipts                        // the client sends receipts
 )
 
 // Refusal is a subscription that a connection was refused.

@@ -8,6 +8,7 @@ import (
 	"math/bits"
 	"net/netip"
 
+	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/meter/service"
 )
 
@@ -20,6 +21,10 @@ type Client struct {
 	// Anonymous is set if User only tells the sessions of one node apart.
 	Anonymous bool
 	Polls     bool // its sessions end with each response
+
+	// These describe the client in pushdapi.Series.Victims, and are not part of the identity.
+	Program   string // its name and version
+	Transport push.Proto
 }
 
 // source tells an operator where a refused request came from.

@@ -1,12 +1,19 @@
 package outcome
 
 import (
+	"maps"
+	"slices"
+	"strings"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/diagnosis/lockout"
 	"github.com/pushfleet/pushfleet/internal/security/redact"
 )
+
+// victimsMax is somewhat more than a sketch holds.
+const victimsMax = 100
 
 // failure counts one reason for which one kind of request fails.
 type failure struct {
@@ -14,8 +21,10 @@ type failure struct {
 	users [3]pushdapi.Numbers // a sketch for each period, the current one first
 	last  Client
 
-	reports []pushdapi.Report // the latest ones, if clients report the failure
-	age     time.Duration     // of the latest event, if the failure concerns event times
+	victims map[uint32]pushdapi.SampledUser // the users of the sketches
+
+	reports      []pushdapi.Report // the latest ones, if clients report the failure
+	age, allowed time.Duration     // of the latest event, if the failure concerns event times
 }
 
 // Failed counts a failure that is not part of a success rate.
@@ -57,8 +66,10 @@ func (m *Meter) fail(k pushdapi.SeriesKey, c Client, h hashes) *failure {
 	}
 	f.total++
 	f.last = Client{Addr: c.Addr, Origin: c.Origin, Detail: c.Detail}
-	if hash, isUser := m.identify(k, c, h); isUser {
-		f.users[0] = pushdapi.AddToSketch(f.users[0], hash)
+	if m.isStranger(k, c) {
+		m.fail(pushdapi.SeriesKey{Kind: pushdapi.RequestUnverified, App: k.App, Part: pushdapi.StageLogin, Reason: k.Reason}, c, h)
+	} else if hash, isUser := m.identify(k, c, h); isUser {
+		f.addUser(hash, c)
 		if locksOut(k.Kind) && c.User != "" {
 			m.attempts.Add(k.App, lockout.Attempt{User: h.name, Source: hash, Kind: k.Kind, Reason: k.Reason})
 		}
@@ -66,9 +77,39 @@ func (m *Meter) fail(k pushdapi.SeriesKey, c Client, h hashes) *failure {
 	return f
 }
 
-// locksOut reports whether a user with a kind of failure stays unserved until the next login.
+func (f *failure) addUser(hash uint32, c Client) {
+	f.users[0] = pushdapi.AddToSketch(f.users[0], hash)
+	if !slices.Contains(f.users[0], hash) {
+		return
+	}
+	if f.victims == nil {
+		f.victims = map[uint32]pushdapi.SampledUser{}
+	}
+	victim := pushdapi.SampledUser{Hash: hash, Addr: c.Addr, Client: strings.Clone(c.Program)} // do not keep the whole request
+	if c.Transport != push.ProtoNone {
+		victim.Transport = c.Transport.String()
+	}
+	f.victims[hash] = victim
+	if len(f.victims) > victimsMax {
+		f.forgetVictims()
+	}
+}
+
+// rotate begins a new period.
+func (f *failure) rotate() {
+	f.users = [...]pushdapi.Numbers{nil, f.users[0], f.users[1]}
+	f.forgetVictims()
+}
+
+// forgetVictims keeps the users who are in the sketch of all periods together.
+func (f *failure) forgetVictims() {
+	kept := pushdapi.AddToSketch(nil, slices.Concat(f.users[:]...)...)
+	maps.DeleteFunc(f.victims, func(hash uint32, _ pushdapi.SampledUser) bool { return !slices.Contains(kept, hash) })
+}
+
+// locksOut reports whether a user with a kind of failure stays unserved until there is evidence of a login.
 func locksOut(kind string) bool {
-	return kind == pushdapi.RequestConnect || kind == pushdapi.ReportedToken || kind == pushdapi.ReportedConnect
+	return kind == pushdapi.RequestConnect || kind == pushdapi.ReportedToken || kind == pushdapi.ReportedConnect || kind == pushdapi.ReportedMisdirected
 }
 
 // detail describes the latest failures.
@@ -77,7 +118,7 @@ func (f *failure) detail() string {
 	case f.reports != nil:
 		return describeReports(f.reports)
 	case f.age != 0:
-		return describeAge(f.age)
+		return describeAge(f.age, f.allowed)
 	}
 	return f.last.Detail
 }
@@ -89,6 +130,11 @@ func (m *Meter) Failures() (all []pushdapi.Series) {
 		s := pushdapi.Series{SeriesKey: k, Total: f.total, Source: f.last.source(), Detail: f.detail()}
 		for _, users := range f.users {
 			s.Users = pushdapi.AddToSketch(s.Users, users...)
+		}
+		for _, hash := range s.Users {
+			if victim, known := f.victims[hash]; known {
+				s.Victims = append(s.Victims, victim)
+			}
 		}
 		all = append(all, s)
 	}

@@ -18,7 +18,7 @@ func TestFailuresCountUsersButNotStrangers(t *testing.T) {
 			m.Sample(m.rotated + periodLength)
 		}
 		for i := range 1000 {
-			m.Refused("connect", "", "signature", client(i))
+			m.Refused("connect", "", "malformed", client(i))
 		}
 		if got := pushdapi.SketchCount(m.Failures()[0].Users); math.Abs(got-want) > 0.4*want {
 			t.Errorf("got %v users, want %v", got, want)

@@ -12,6 +12,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/diagnosis/lockout"
 	"github.com/pushfleet/pushfleet/internal/security/redact"
+	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
 )
 
 // periodLength is half the longest time that the recent counts cover.
@@ -20,6 +21,12 @@ const periodLength = 10 * time.Second
 // Meter is safe for concurrent use, and its zero value is ready. Requests, applications and reasons
 // must come from bounded sets, never from a client.
 type Meter struct {
+	// Fleet returns the names of this fleet. Any two of its nodes share one, and no other fleet has any of them. It may
+	// be nil, and must be set before any other use.
+	Fleet func() []string
+	// Traffic ranks the users who report failures. The same holds for it.
+	Traffic *traffic.Meter
+
 	mu      sync.Mutex
 	rows    map[key]*row
 	rotated time.Duration
@@ -30,7 +37,7 @@ type Meter struct {
 	admitted *logins
 	attempts lockout.Log
 	reports  *lastReports
-	lags     map[string]lag // by token
+	samples  sampleBudget
 }
 
 type key struct{ request, app string }
@@ -109,7 +116,7 @@ func (m *Meter) Sample(now time.Duration) (all []pushdapi.Outcome) {
 		m.rotated = now
 		m.periods++
 		for _, f := range m.failures {
-			f.users = [...]pushdapi.Numbers{nil, f.users[0], f.users[1]}
+			f.rotate()
 		}
 		for _, r := range m.rows {
 			r.previous, r.current = r.current, period{}

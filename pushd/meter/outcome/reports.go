@@ -16,22 +16,32 @@ const (
 	reportKept       = 10 * time.Minute
 )
 
-// Reported counts a failure that a client has reported. user is empty unless a credential or a back end vouches for the
+// Reported counts a client's report. user is empty unless a credential or a back end vouches for the
 // name. The stage and the reason must have passed wire.ParseReport.
 func (m *Meter) Reported(app, user string, r pushdapi.Report) {
 	if push.IsTestUser(user) {
 		return
 	}
-	k, c := pushdapi.SeriesKey{Kind: pushdapi.ReportedKind(r.Stage), App: app, Reason: r.Reason}, Client{User: user}
+	k, c := pushdapi.SeriesKey{Kind: pushdapi.ReportedKind(r.Stage), App: app, Reason: r.Reason}, Client{User: user, Program: r.Client}
+	if r.Stage == pushdapi.StageOpen {
+		r.Reason = m.opened(app, user, r.Sample)
+		if r.Reason == "" {
+			return
+		}
+		k.Kind, k.Reason = pushdapi.ReportedMisdirected, r.Reason
+	}
 	if user == "" {
 		k, c = pushdapi.SeriesKey{Kind: pushdapi.RequestUnverified, Part: r.Stage, Reason: r.Reason}, Client{User: "#" + r.ID}
 	}
-	r.ID = ""
+	r.ID, r.Sample = "", ""
+	m.Traffic.Reported(user)
 	hash := hashesOf(c)
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	f := m.fail(k, c, hash)
-	f.reports = append(f.reports[max(0, len(f.reports)+1-reportsDescribed):], r)
+	if r.Stage != pushdapi.StageOpen { // a sample has no client and no wait
+		f.reports = append(f.reports[max(0, len(f.reports)+1-reportsDescribed):], r)
+	}
 	if user == "" {
 		return
 	}

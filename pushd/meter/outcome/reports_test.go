@@ -2,6 +2,7 @@ package outcome
 
 import (
 	"fmt"
+	"net/netip"
 	"runtime"
 	"testing"
 	"time"
@@ -45,36 +46,83 @@ func TestOnlyReportsWithAUserAreKeptAndListed(t *testing.T) {
 	}
 }
 
-func TestLateBackEndDiffersFromAWrongClock(t *testing.T) {
-	f := func(want string, late time.Duration, ages ...time.Duration) {
+func TestEventsAreLateOnlyBeyondTheTokensLimit(t *testing.T) {
+	f := func(age, allowed, want time.Duration) {
 		t.Helper()
 		var m Meter
-		var got time.Duration
-		for _, age := range ages {
-			got = m.Published("shop", "", age, 1)
-		}
-		var most pushdapi.Series
-		for _, s := range m.Failures() {
-			if s.Total > most.Total {
-				most = s
-			}
-		}
-		if most.Reason != want || got != late {
-			t.Errorf("%v: got %q and %v, want %q and %v", ages, most.Reason, got, want, late)
+		if got := m.Published("shop", "", age, allowed, 1); got != want || (len(m.Failures()) > 0) != (want > 0) {
+			t.Errorf("%v of %v: got %v and %+v, want %v", age, allowed, got, m.Failures(), want)
 		}
 	}
-	const s, ms = time.Second, time.Millisecond
-	f("", 300*ms, 20*ms, -200*ms, 300*ms)
-	f("event_time", 8900*ms, 1100*ms, 3*s, 5*s, 9*s)
-	f("behind", 0, 60*s, 60200*ms, 60100*ms)
-	f("behind", 0, 50*365*24*time.Hour, 51*365*24*time.Hour)
-	f("ahead", 0, -30*s)
-	f("behind", 0, 100*ms, 20*s, 20*s) // a queue cannot age its events without a pause
+	const s = time.Second
+	f(3*s, time.Minute, 0)
+	f(-30*s, s, 0)
+	f(3*s, 2*s, 3*s)
+	f(48*time.Hour, s, time.Hour)
+	f(57*365*24*time.Hour, s, 0) // seconds in place of milliseconds
+}
 
+// usersOf returns the number of users in the series of a kind and a reason.
+func usersOf(m *Meter, kind, reason string) (n int) {
+	for _, s := range m.Failures() {
+		if s.Kind == kind && s.Reason == reason {
+			n += len(s.Users)
+		}
+	}
+	return n
+}
+
+func TestSampleShowsAWrongFleetOrUser(t *testing.T) {
+	fleet := func(names ...string) *Meter { return &Meter{Fleet: func() []string { return names }} }
+	f := func(asking, told *Meter, user, want string) {
+		t.Helper()
+		told.Reported("", user, pushdapi.Report{Stage: pushdapi.StageOpen, Sample: asking.AskForSample("ann")})
+		attempts := told.Attempts(0)[""].All
+		if len(attempts) != 1 || attempts[0].Reason != want || attempts[0].Confirmed != (want == "") {
+			t.Errorf("got %+v, want %q", attempts, want)
+		}
+	}
+	f(fleet("a", "b"), fleet("b"), "ann", "")
+	f(fleet(), fleet("b"), "ann", "")
+	f(fleet("a"), fleet("b"), "ann", pushdapi.WrongFleet)
+	f(fleet("a"), fleet("a"), "bob", pushdapi.WrongUser)
+}
+
+func TestSamplesAreLimited(t *testing.T) {
 	var m Meter
-	m.Published("shop", "", 100*ms, 1)
-	m.now += 20 * s
-	if late := m.Published("shop", "", 20*s, 1); late != 20*s {
-		t.Errorf("after a stall of 20 s, an event is %v late", late)
+	asked := func() (n int) {
+		for range 1000 {
+			n += min(1, len(m.AskForSample("ann")))
+		}
+		return n
+	}
+	first := asked()
+	m.Sample(2 * time.Second)
+	if second := asked(); first != sampleBurst || second != 10 {
+		t.Errorf("asked for %d samples, and for %d after 2 s", first, second)
+	}
+}
+
+func TestNamesThatNobodyVouchesForAreNoUsers(t *testing.T) {
+	var m Meter
+	client := func(name string, i int) Client {
+		return Client{Addr: netip.AddrFrom4([4]byte{198, 18, 0, byte(i)}), User: fmt.Sprint(name, i)}
+	}
+	for i := range 30 {
+		m.Admitted(client("own", i).Addr, client("own", i).User)
+	}
+	for i := range 30 {
+		m.Refused(pushdapi.RequestConnect, "", "signature", client("foreign", i))
+		m.Refused(pushdapi.RequestConnect, "", "claims", client("foreign", i+100))
+	}
+	if usersOf(&m, pushdapi.RequestConnect, "signature")+usersOf(&m, pushdapi.RequestConnect, "claims") > 0 || len(m.Attempts(0)) > 0 ||
+		usersOf(&m, pushdapi.RequestUnverified, "signature") != 30 {
+		t.Errorf("got %+v", m.Failures())
+	}
+	for i := range 30 {
+		m.Refused(pushdapi.RequestConnect, "", "signature", client("own", i))
+	}
+	if got := usersOf(&m, pushdapi.RequestConnect, "signature"); got < 27 { // a login may displace another
+		t.Errorf("%d of 30 known users count", got)
 	}
 }

@@ -14,6 +14,13 @@ import (
 // address, as behind a proxy. The name then counts if its user has logged in from there, or if no new user gets in from
 // there any more, which a forger cannot cause. Requests without a name from unknown addresses are those of scanners.
 
+// isStranger reports whether a login is refused for a token that nobody vouches for, such as one of another
+// installation. Its name counts only if that user has logged in from the same address, or if nobody at all has got in.
+func (m *Meter) isStranger(k pushdapi.SeriesKey, c Client) bool {
+	invalid := k.Kind == pushdapi.RequestConnect && slices.Contains([]string{"signature", "algorithm", "claims"}, k.Reason)
+	return invalid && m.admitted != nil && !m.admitted.has(login{addr: c.Addr.As16(), user: c.User})
+}
+
 // Admitted notes that a user has logged in from an address.
 func (m *Meter) Admitted(addr netip.Addr, user string) {
 	m.mu.Lock()

@@ -40,6 +40,7 @@ type Member struct {
 	User      uint32 // the result of Hash
 	Transport push.Proto
 	Reports   bool // the client reports its failures
+	Receipts  bool // the client says when its application has handled messages
 	Anonymous bool // each of its sessions has another User
 	state     pushdapi.UserState
 	Client    string
@@ -234,7 +235,7 @@ func countMembers(members []Member, weight float64, online pushdapi.Online) Coun
 	slices.SortFunc(members, func(a, b Member) int { return cmp.Or(cmp.Compare(a.User, b.User), cmp.Compare(b.state, a.state)) })
 	members = slices.CompactFunc(members, func(a, b Member) bool { return a.User == b.User })
 	count := Count{online, make([]pushdapi.SampledUser, len(members))}
-	var silent, reporting float64
+	var silent, reporting, measured float64
 	for i, m := range members {
 		count.Sampled[i] = pushdapi.SampledUser{Hash: m.User, State: m.state, Weight: weight, Client: m.Client, Transport: m.Transport.String(), Addr: m.Addr,
 			Proxy: m.proxy, Answered: m.answered}
@@ -245,9 +246,13 @@ func countMembers(members []Member, weight float64, online pushdapi.Online) Coun
 		if m.Reports {
 			reporting += weight
 		}
+		if m.Receipts {
+			measured += weight
+		}
 	}
 	count.Silent = int64(math.Round(silent))
 	count.Reporting = int64(math.Round(reporting))
+	count.Measured = int64(math.Round(measured))
 	if len(members) > 0 {
 		count.Users = int64(math.Round(weight * float64(len(members))))
 	}

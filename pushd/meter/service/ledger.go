@@ -42,6 +42,8 @@ type Account struct {
 	waived                  uint64  // messages that the next calls of Owe must not count
 	ageSeconds              float64 // of all delivered messages
 	lost                    [lossCount]uint64
+	receipted               uint64
+	handledSeconds          float64 // of the receipted messages
 }
 
 // Of returns the account of an application.
@@ -67,6 +69,12 @@ func (a *Account) Deliver(d Deliveries) {
 	a.ageSeconds += d.AgeSum.Seconds()
 }
 
+// Handle counts the messages of a receipt, with their mean time from publish to handled.
+func (a *Account) Handle(n uint32, seconds float64) {
+	a.receipted += uint64(n)
+	a.handledSeconds += float64(n) * seconds
+}
+
 // Lose counts owed messages that will not arrive.
 func (a *Account) Lose(why Loss, n uint64) { a.lost[why] += n }
 
@@ -90,10 +98,11 @@ func (l *Ledger) Totals() map[uint8]pushdapi.ServiceTotals {
 	all := map[uint8]pushdapi.ServiceTotals{}
 	for app := range l.accounts {
 		a := &l.accounts[app]
-		if a.owed == 0 && a.delivered == 0 {
+		if a.owed == 0 && a.delivered == 0 && a.receipted == 0 {
 			continue
 		}
-		t := pushdapi.ServiceTotals{Owed: a.owed, Delivered: a.delivered, Timely: a.timely, AgeSeconds: a.ageSeconds, LostBy: map[string]uint64{}}
+		t := pushdapi.ServiceTotals{Owed: a.owed, Delivered: a.delivered, Timely: a.timely, AgeSeconds: a.ageSeconds, LostBy: map[string]uint64{},
+			Receipted: a.receipted, HandledSeconds: a.handledSeconds}
 		for why, n := range a.lost {
 			if n > 0 {
 				t.LostBy[Loss(why).String()] = n

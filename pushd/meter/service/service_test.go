@@ -146,7 +146,7 @@ func TestRefusedNamesAreLimited(t *testing.T) {
 }
 
 func TestLargeSetIsEstimatedAndSurvivesChurn(t *testing.T) {
-	if size := unsafe.Sizeof(entry{}); size > 80 {
+	if size := unsafe.Sizeof(entry{}); size > 120 {
 		t.Errorf("an entry has %d bytes", size)
 	}
 	const conns, users = 3 * sweepMax, sweepMax
@@ -206,7 +206,7 @@ func TestLedger(t *testing.T) {
 	shop.Deliver(written)
 	shop.Lose(Loss(push.DropOverflow), 1)
 	shop.Lose(LossGap, 1)
-	if got, want := fmt.Sprint(l.Totals()), "map[1:{4 2 1 map[gap:1 overflow:1] 4}]"; got != want {
+	if got, want := fmt.Sprint(l.Totals()), "map[1:{4 2 1 map[gap:1 overflow:1] 4 0 0}]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

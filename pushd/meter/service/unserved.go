@@ -17,6 +17,9 @@ const (
 	Delayed                  // its messages are over a second old
 	Behind                   // its client answers, but not in time
 	Unsubscribed             // it lacks a group that it asked for or was assigned
+	Unhandled                // its application has not finished a message in time
+	Reconnecting             // its messages have waited for the connection, or were skipped
+	Failing                  // its client has reported a failing handler
 	harms
 )
 
@@ -40,7 +43,7 @@ const (
 )
 
 // Unserved is the set of a loop's connections that are not served now. A connection enters the set with a failure,
-// and stays until it is served or closes. The set takes no memory while all clients are served, and about 80 bytes
+// and stays until it is served or closes. The set takes no memory while all clients are served, and about 120 bytes
 // for each connection otherwise. Times are ms of the node's clock. It is not safe for concurrent use.
 type Unserved struct {
 	entries []entry          // in the order of their failures; Sweep removes those with the slot 0
@@ -147,7 +150,7 @@ func (u *Unserved) Waited(slot uint32) uint32 { return uint32(u.entry(slot).wait
 
 // endOlderThan ends the losses and delays whose latest failure has that age.
 func (e *entry) endOlderThan(ageMS, now uint32) {
-	for _, h := range [...]Harm{Dropped, Gap, Delayed} {
+	for _, h := range [...]Harm{Dropped, Gap, Delayed, Unhandled, Reconnecting, Failing} {
 		if now-e.last[h] >= ageMS {
 			e.reason[h] = 0
 		}

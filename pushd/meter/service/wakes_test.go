@@ -77,3 +77,25 @@ func TestClientThatStallsRepeatedlyStaysUnserved(t *testing.T) {
 	expect(t, "seconds unserved, from the second stall on", unserved, 42+watchMS/1000)
 	expect(t, "checks", checks, (56_000+watchMS-1)/recheckMS)
 }
+
+func TestPageRestartsOnlyAtAPaceThatNoPersonKeepsUp(t *testing.T) {
+	f := func(everyMS uint32, logins int, want bool) {
+		t.Helper()
+		var r Restarts
+		got := false
+		for i := range uint32(logins) {
+			got = r.Repeats("ann", "page", 1000+i*everyMS)
+			if r.Repeats("bob", string(rune('a'+i)), 1000+i*everyMS) {
+				t.Error("each page view counts as a restart")
+			}
+		}
+		if got != want {
+			t.Errorf("%d logins, one every %d ms: got %v", logins, everyMS, got)
+		}
+	}
+	f(200, 20, true)
+	f(4000, 4, true)
+	f(4000, 3, false)
+	f(10, 20, false) // the clients of one page load
+	f(10_000, 20, false)
+}

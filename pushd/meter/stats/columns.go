@@ -36,6 +36,7 @@ type Columns struct {
 	lateSockets  atomic.Int32    // entries of Sockets that are not zero
 	SilentSince  []uint32        // see SetSilent
 	silent       atomic.Int32    // entries of SilentSince that are not zero
+	Handling     []atomic.Uint64 // see AddHandled
 
 	Win     []decay.Windows
 	Keys    []decay.Keys

@@ -40,6 +40,7 @@ func (src *Source) Describe(slot, now uint32, d *pushdapi.Conn) {
 		d.DrainBy[name] = Estimate(s.Drain(i, float64(d.Queued), src.limit(uint32(d.Queued), uint32(d.Bytes))))
 	}
 	d.In, d.Out, d.BytesOut, d.Peak, d.Lost = s.In[1], s.Out[1], s.Bytes[1], s.Peak[1], d.Service.Lost.S10
+	d.HandledSeconds = d.Service.Handled.S10
 	d.SilentSeconds = src.Cols.SilentSeconds(slot, now)
 	d.Wait, d.Drain = d.WaitBy["10s"], d.DrainBy["10s"]
 }

@@ -16,15 +16,16 @@ type By string
 
 // The columns that have a fast scan.
 const (
-	ByQueued By = "queued"
-	ByBytes  By = "bytes"
-	ByWait   By = "wait"
-	ByDrain  By = "drain"
-	ByIn     By = "in"
-	ByOut    By = "out"
-	ByDrops  By = "drops"
-	ByRTT    By = "rtt"
-	ByLost   By = "lost"
+	ByQueued  By = "queued"
+	ByBytes   By = "bytes"
+	ByWait    By = "wait"
+	ByDrain   By = "drain"
+	ByIn      By = "in"
+	ByOut     By = "out"
+	ByDrops   By = "drops"
+	ByRTT     By = "rtt"
+	ByLost    By = "lost"
+	ByHandled By = "handled"
 )
 
 // RowsMax bounds the rows of a query, RowsDefault is the number when none is

@@ -86,6 +86,8 @@ func (s *Scanner) scan(q Query, nowMs uint64, srcs []Source) {
 			s.scanWaits(uint32(i), cols, with > 0)
 		case ByLost:
 			s.scanLosses(uint32(i), cols)
+		case ByHandled:
+			s.scanHandled(uint32(i), cols)
 		case ByDrain:
 			if with > 0 {
 				s.scanDrains(uint32(i), cols)
@@ -320,6 +322,7 @@ func (s *Scanner) describe(e *entry, row *pushdapi.ConnRow, only *Where) bool {
 	row.UnackedBytes, row.UnackedSeconds = int64(unacked.Bytes), unacked.Seconds()
 	row.LateSeconds = src.ReadsLate(e.slot, uint32(s.now))
 	row.SilentSeconds = c.SilentSeconds(e.slot, uint32(s.now))
+	row.HandledSeconds = c.Handled(e.slot)[s.win]
 	limit := src.limit(queued, uint32(row.Bytes))
 	row.Drain = Estimate(snap.Drain(s.win, float64(queued), limit))
 	return atomic.LoadUint32(&c.Ident[e.slot])>>16 == e.ident>>16

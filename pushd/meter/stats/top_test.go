@@ -84,7 +84,11 @@ func TestTopAgreesWithBruteForce(t *testing.T) {
 			}
 		}
 		src.Cols.SilentSince = make([]uint32, len(src.Cols.Ident))
+		src.Cols.Handling = make([]atomic.Uint64, len(src.Cols.Ident))
 		for slot, ident := range src.Cols.Ident {
+			if live(ident) && slot%3 == 0 {
+				src.Cols.AddHandled(uint32(slot), float64(slot%977)/100, 0)
+			}
 			if live(ident) && rng.IntN(20) == 0 {
 				src.Cols.SetSilent(uint32(slot), uint32(now%(1<<32))-1000-rng.Uint32N(60_000))
 			}

@@ -110,5 +110,5 @@ func (src *Source) Service(slot uint32, snap *decay.Snapshot, now, ageMS uint32)
 			}
 		}
 	}
-	return &pushdapi.Service{Owed: Windows(owed), Delivered: Windows(snap.Out), Lost: Windows(lost), Age: Windows(age)}
+	return &pushdapi.Service{Owed: Windows(owed), Delivered: Windows(snap.Out), Lost: Windows(lost), Age: Windows(age), Handled: Windows(c.Handled(slot))}
 }

@@ -11,7 +11,7 @@ func (m *Meter) Erase(erased func(user string) bool) {
 	}
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	for _, of := range []string{pushdapi.TrafficUsers, pushdapi.TrafficUserCloses} {
+	for _, of := range []string{pushdapi.TrafficUsers, pushdapi.TrafficUserCloses, pushdapi.TrafficUserReports} {
 		if r := m.rankings[of]; r != nil {
 			for b := range r {
 				for i := range r[b] {

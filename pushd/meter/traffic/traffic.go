@@ -160,6 +160,16 @@ func (m *Meter) Closed(user, app string, from netip.Addr) {
 	m.rank(pushdapi.TrafficAddressCloses, address, now, 1)
 }
 
+// Reported counts a failure that a user's client has reported. user may be empty.
+func (m *Meter) Reported(user string) {
+	if m == nil {
+		return
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	m.rank(pushdapi.TrafficUserReports, []byte(user), m.now(), 1)
+}
+
 func (m *Meter) rank(of string, name []byte, now uint32, n int) {
 	if len(name) == 0 {
 		return

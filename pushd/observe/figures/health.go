@@ -30,8 +30,8 @@ func problems() (all []Figure) {
 }
 
 // incidents writes the worst incident of each application. All nodes of a fleet have the same values.
-func incidents(p *prom.Page, impact *pushdapi.Impact) {
-	impact = cmp.Or(impact, &pushdapi.Impact{})
+func incidents(p *prom.Page, s *pushdapi.Stats) {
+	impact := cmp.Or(s.Impact, &pushdapi.Impact{})
 	family := func(name, help string, get func(*pushdapi.Incident) float64) {
 		worst := map[string]float64{}
 		for _, i := range impact.Incidents {
@@ -45,6 +45,16 @@ func incidents(p *prom.Page, impact *pushdapi.Impact) {
 	family("pushd_impact_users", "Users of the application that an incident affects in the whole fleet, as in pushctl status; absent without an incident.",
 		func(i *pushdapi.Incident) float64 { return float64(max(i.Users, i.Together)) })
 	family("pushd_impact_ratio", "The share of the application's users or messages that the incident affects.", func(i *pushdapi.Incident) float64 { return i.Share })
+	family("pushd_impact_peak_ratio", "The highest value of pushd_impact_ratio since the incident began. Alerts use it, so that they fire until the incident ends.",
+		func(i *pushdapi.Incident) float64 { return max(i.Peak, i.Share) })
+	p.Family("pushd_impact_cause", "gauge", "The likely cause of the application's incident, for the text of an alert: 2 for a problem of this node, otherwise 1.")
+	for _, entry := range health.ImpactsOn(s) {
+		rank := 1.0
+		if entry.CauseCode != "" {
+			rank = 2
+		}
+		p.Sample(prom.Series("pushd_impact_cause", "application", entry.App, "cause", entry.Cause), rank)
+	}
 	p.Family("pushd_locked_out_users", "gauge", "Users in the whole fleet who cannot log in, or keep returning without getting their messages.")
 	if !impact.At.IsZero() {
 		p.Sample("pushd_locked_out_users", float64(impact.LockedOut))

@@ -52,7 +52,7 @@ func (t *Taker) Write(p *prom.Page, s *Sample) {
 	applications(p, s.Apps)
 	applicationService(p, s.Apps)
 	applicationOutcomes(p, s.Outcomes)
-	incidents(p, s.Impact)
+	incidents(p, &s.Stats)
 	p.Go(s.Go)
 }
 

@@ -47,29 +47,36 @@ type serviceMeter struct {
 	inherited *[push.DropReasonCount]uint64 // the broker's drops at the first sample, which an upgrade has carried over
 }
 
-type serviceRates struct{ owed, delivered, timely, lost, ageMicros counterRate }
+type serviceRates struct{ owed, delivered, timely, lost, ageMicros, receipted, handledMicros counterRate }
 
 func (r *serviceRates) update(now uint32, t *pushdapi.ServiceTotals) *pushdapi.Service {
 	s := &pushdapi.Service{Totals: *t, Owed: r.owed.update(now, t.Owed), Delivered: r.delivered.update(now, t.Delivered),
 		Timely: r.timely.update(now, t.Timely), Lost: r.lost.update(now, t.Lost())}
-	ages := r.ageMicros.update(now, uint64(t.AgeSeconds*1e6))
-	mean := func(seconds int) float64 {
-		const remainder = 0.05 // what is left of one message after three windows
-		if s.Delivered.Of(seconds)*float64(seconds) < remainder {
-			return 0
-		}
-		return ages.Of(seconds) / 1e6 / s.Delivered.Of(seconds)
-	}
-	s.Age = pushdapi.Windows{S1: mean(1), S10: mean(10), S100: mean(100)}
+	s.Receipted = r.receipted.update(now, t.Receipted)
+	s.Age = meanSeconds(r.ageMicros.update(now, uint64(t.AgeSeconds*1e6)), s.Delivered)
+	s.Handled = meanSeconds(r.handledMicros.update(now, uint64(t.HandledSeconds*1e6)), s.Receipted)
 	return s
 }
 
+// meanSeconds divides the rate of a sum of microseconds by the rate of its messages.
+func meanSeconds(micros, messages pushdapi.Windows) pushdapi.Windows {
+	mean := func(seconds int) float64 {
+		const remainder = 0.05 // what is left of one message after three windows
+		if messages.Of(seconds)*float64(seconds) < remainder {
+			return 0
+		}
+		return micros.Of(seconds) / 1e6 / messages.Of(seconds)
+	}
+	return pushdapi.Windows{S1: mean(1), S10: mean(10), S100: mean(100)}
+}
+
 // addBrokerDrops counts the messages that were lost before they reached a loop. Their application is not known.
+// A message for an unreachable node is not among them: its client mostly gets it from a standby, and otherwise gets a gap.
 func (m *serviceMeter) addBrokerDrops(sum *serviceSum, dropped [push.DropReasonCount]uint64) {
 	if m.inherited == nil {
 		m.inherited = &dropped
 	}
-	for _, why := range []push.DropReason{push.DropMemory, push.DropInboxFull, push.DropLinkFull, push.DropUnreachable} {
+	for _, why := range []push.DropReason{push.DropMemory, push.DropInboxFull, push.DropLinkFull} {
 		if n := dropped[why] - min(dropped[why], m.inherited[why]); n > 0 {
 			sum.of(0).Add(&pushdapi.ServiceTotals{Owed: n, LostBy: map[string]uint64{why.String(): n}})
 		}
@@ -123,6 +130,7 @@ func (m *serviceMeter) fill(s *Sample, sum *serviceSum, node *conn.Shared, now u
 		one.Users = online[app].Users
 		one.Silent = online[app].Silent
 		one.Reporting = online[app].Reporting
+		one.Measured = online[app].Measured
 		one.Unserved = min(one.Users-one.Silent, int64(math.Round(pushdapi.SketchCount(unserved[name(app)]))))
 		s.Service.Add(one)
 		users := online[app].Online
@@ -163,13 +171,26 @@ func measure() []Figure {
 		total("owed", "pushd_owed_total", "", "Messages that were due to clients, whether or not they arrived.", func(s *Sample) uint64 { return serviceOf(s).Totals.Owed }),
 		total("timely", "pushd_timely_total", "", "Owed messages that were delivered within 1 s of their publish.", func(s *Sample) uint64 { return serviceOf(s).Totals.Timely }),
 		total("lost", "pushd_lost_total", "", "Owed messages that were dropped, reported as a gap, or sent to a group that the client was refused.", func(s *Sample) uint64 { return serviceOf(s).Totals.Lost() }),
-		level("users.unserved", "pushd_unserved_users", "", "Connected users who lose messages, get them late, lack a subscription or report a failing handler now.", func(s *Sample) int64 { return serviceOf(s).Unserved }),
+		level("users.unserved", "pushd_unserved_users", "", "Connected users who lose messages, get or handle them late, lack a subscription or report a failing handler now.", func(s *Sample) int64 { return serviceOf(s).Unserved }),
 	}
 	states := []Figure{
 		level("", "pushd_served_users", "", "Connected users who are neither unserved nor silent.", func(s *Sample) int64 { return serviceOf(s).Served() }),
 		level("", "pushd_silent_users", "", "Connected users whose clients do not answer, such as sleeping phones.", func(s *Sample) int64 { return serviceOf(s).Silent }),
 	}
-	return slices.Concat(all, live(states...), serviceGuards())
+	return slices.Concat(all, live(states...), handled(), serviceGuards())
+}
+
+// handled lists the figures of the time from publish to handled.
+func handled() []Figure {
+	means := windows("handled", "pushd_handled_seconds", "Mean time from the publish until the application has finished a message, by the clients' receipts; 0 without a recent receipt.",
+		func(s *Sample) pushdapi.Windows { return serviceOf(s).Handled })
+	for i := range means {
+		means[i].Unit = "s"
+	}
+	return live(append(means,
+		total("", "pushd_receipted_total", "", "Messages in the clients' receipts.", func(s *Sample) uint64 { return serviceOf(s).Totals.Receipted }),
+		total("", "pushd_receipted_seconds_total", "s", "Time from publish to handled of those messages together.", func(s *Sample) float64 { return serviceOf(s).Totals.HandledSeconds }),
+		level("", "pushd_measured_users", "", "Connected users whose clients send receipts.", func(s *Sample) int64 { return serviceOf(s).Measured }))...)
 }
 
 // serviceGuards are the percentages for guards. One client among several says nothing about a change.
@@ -211,6 +232,11 @@ func applicationService(p *prom.Page, all []pushdapi.App) {
 	family("pushd_app_owed_total", "counter", "The application's part of pushd_owed_total.", func(s *pushdapi.Service) uint64 { return s.Totals.Owed })
 	family("pushd_app_timely_total", "counter", "The application's part of pushd_timely_total.", func(s *pushdapi.Service) uint64 { return s.Totals.Timely })
 	family("pushd_app_lost_total", "counter", "The application's part of pushd_lost_total.", func(s *pushdapi.Service) uint64 { return s.Totals.Lost() })
+	family("pushd_app_receipted_total", "counter", "The application's part of pushd_receipted_total.", func(s *pushdapi.Service) uint64 { return s.Totals.Receipted })
+	p.Family("pushd_app_receipted_seconds_total", "counter", "The application's part of pushd_receipted_seconds_total.")
+	for _, a := range all {
+		p.Count(prom.Series("pushd_app_receipted_seconds_total", "application", a.Name), cmp.Or(a.Service, &pushdapi.Service{}).Totals.HandledSeconds)
+	}
 	family("pushd_app_users", "gauge", "The application's connected users.", func(s *pushdapi.Service) uint64 { return uint64(s.Users) })
 	family("pushd_app_unserved_users", "gauge", "The application's part of pushd_unserved_users.", func(s *pushdapi.Service) uint64 { return uint64(s.Unserved) })
 	family("pushd_app_silent_users", "gauge", "The application's part of pushd_silent_users.", func(s *pushdapi.Service) uint64 { return uint64(s.Silent) })

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"math"
 	"strconv"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
@@ -89,13 +90,13 @@ func (c *command) readFields(f *fields) *protocol.CommandError {
 		return readString(&c.User, "user", f.user, push.UserIDMax, true)
 	case protocol.CmdAck:
 		if !isAbsent(f.pos) && isAbsent(f.seq) {
-			return readString(&c.Pos, "pos", f.pos, wire.LastMax, true)
+			return cmp.Or(readString(&c.Pos, "pos", f.pos, wire.LastMax, true), c.readReceipt(f.handled))
 		}
-		return c.readSeq(f.seq)
+		return cmp.Or(c.readSeq(f.seq), c.readReceipt(f.handled))
 	case protocol.CmdUp:
 		return cmp.Or(c.readData(f), readString(&c.User, "user", f.user, push.UserIDMax, false))
 	case protocol.CmdPing:
-		return nil
+		return c.readReceipt(f.handled)
 	}
 	return &protocol.CommandError{Code: "unknown_type", Message: fmt.Sprintf("unknown type %q: send one of bind, unbind, login, logout, ack, up, publish, history, report, ping", c.Type)}
 }
@@ -151,6 +152,28 @@ func (c *command) readAfter(raw []byte) *protocol.CommandError {
 	return nil
 }
 
+// readReceipt reads [MESSAGES, TOTAL_MS, LONGEST_MS]. A clock that jumps must not cost a client its acknowledgement, so
+// numbers out of range count as the nearest bound.
+func (c *command) readReceipt(raw []byte) *protocol.CommandError {
+	if isAbsent(raw) {
+		return nil
+	}
+	rest, valid := bytes.CutPrefix(raw[:len(raw)-1], []byte("["))
+	var numbers [3]uint32
+	for i := range numbers {
+		var text []byte
+		text, rest, _ = bytes.Cut(rest, []byte(","))
+		n, err := strconv.ParseInt(string(bytes.TrimSpace(text)), 10, 64)
+		numbers[i] = uint32(min(max(0, n), math.MaxUint32))
+		valid = valid && err == nil
+	}
+	if !valid || len(rest) > 0 {
+		return &protocol.CommandError{Code: "bad_field", Message: `field "handled" must be a list of three whole numbers`}
+	}
+	c.Receipt = protocol.Receipt{Messages: numbers[0], TotalMS: numbers[1], LongestMS: numbers[2]}
+	return nil
+}
+
 func (c *command) readRef(raw []byte) *protocol.CommandError {
 	if isAbsent(raw) {
 		return nil
@@ -186,7 +209,7 @@ func isAbsent(raw []byte) bool { return raw == nil || raw[0] == 'n' }
 
 // fields are the raw values of a command's keys; nil when absent.
 type fields struct {
-	typ, ref, group, user, token, seq, pos, data, resume, gpos, members, last, event, echo, after, times []byte
+	typ, ref, group, user, token, seq, pos, data, resume, gpos, members, last, event, echo, after, times, handled []byte
 }
 
 // slot returns where a key's value belongs, nil for an unknown key.
@@ -222,6 +245,8 @@ func (f *fields) slot(key []byte) *[]byte {
 		return &f.after
 	case "times":
 		return &f.times
+	case "handled":
+		return &f.handled
 	case "echo":
 		return &f.echo
 	}

@@ -22,7 +22,7 @@ func Control(event protocol.Event) (typ, pos string, json []byte) {
 	case protocol.Hello:
 		typ, pos = "hello", e.Pos
 		o = begin(typ).text("conn", e.Conn).number("ping_ms", e.Heartbeat.Milliseconds()).nonZero("ttl_ms", e.TTLMS).nonZero("retry_ms", e.RetryMS).text("epoch", e.Epoch).bits("subscribed", e.Subscribed)
-		o = o.refused(e.Refused).nonEmpty("user", e.User).ifTrue("incomplete", e.Incomplete).ifTrue("all_gpos", e.AllPositions)
+		o = o.refused(e.Refused).nonEmpty("user", e.User).ifTrue("incomplete", e.Incomplete).ifTrue("all_gpos", e.AllPositions).nonEmpty("sample", e.Sample)
 	case protocol.Dropped:
 		typ = "gap"
 		o = begin(typ).number("from", int64(e.From)).number("to", int64(e.To)).number("count", int64(e.Count)).text("reason", e.Reason)

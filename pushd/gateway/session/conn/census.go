@@ -28,7 +28,8 @@ func (r *Records) CountUser(slot uint32, c *Conn) {
 		name = r.node.Epoch + r.Handle(slot).String()
 	}
 	c.Set(flagCounted)
-	member := service.Member{User: service.Hash(name), Anonymous: anonymous, Transport: c.Proto(), Client: r.Client(slot).Name, Reports: r.Client(slot).Reports, Addr: r.PeerOf(c).Addr()}
+	member := service.Member{User: service.Hash(name), Anonymous: anonymous, Transport: c.Proto(), Client: r.Client(slot).Name, Reports: r.Client(slot).Reports,
+		Receipts: r.Client(slot).Receipts, Addr: r.PeerOf(c).Addr()}
 	if !r.census.Enter(c.Queue.App, uint64(r.Handle(slot)), member) {
 		return
 	}
@@ -39,7 +40,14 @@ func (r *Records) CountUser(slot uint32, c *Conn) {
 		r.outcomes.Admitted(member.Addr, name)
 	}
 	r.unanswered.set(slot)
-	if c.Proto() == push.ProtoWS && r.census.NeedsEarlyPings() && len(r.earlyPings) < earlyPingsMax {
+	if r.census.NeedsEarlyPings() {
+		r.pingSoon(slot, c)
+	}
+}
+
+// pingSoon pings a new WebSocket long before its first heartbeat.
+func (r *Records) pingSoon(slot uint32, c *Conn) {
+	if c.Proto() == push.ProtoWS && len(r.earlyPings) < earlyPingsMax {
 		r.earlyPings = append(r.earlyPings, r.Handle(slot))
 	}
 }
@@ -49,6 +57,7 @@ func (c *Conn) SocketPeer() netip.Addr { return rawsys.Peer(c.FD()) }
 
 // CountPong records that a client has answered a ping.
 func (r *Records) CountPong(slot uint32) {
+	r.Heard(slot, &r.conns[slot])
 	if r.unanswered.has(slot) {
 		r.unanswered.clear(slot)
 		r.census.SetAnswered(r.conns[slot].Queue.App, uint64(r.Handle(slot)))

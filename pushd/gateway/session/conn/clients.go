@@ -8,9 +8,10 @@ import (
 
 // Client is what a client has said about itself.
 type Client struct {
-	Name    string // with the version
-	Network push.Network
-	Reports bool // it reports its failures
+	Name     string // with the version
+	Network  push.Network
+	Reports  bool // it reports its failures
+	Receipts bool // it says when its application has handled messages
 }
 
 //handover:checked

@@ -59,6 +59,9 @@ func (r *Records) HandOver(slot uint32, d *handover.Conn) {
 	if client.Reports {
 		d.Flags |= handover.FlagReports
 	}
+	if client.Receipts {
+		d.Flags |= handover.FlagReceipts
+	}
 	d.Peer = c.peer[:]
 	if c.Is(flagPeer6) {
 		d.Peer = r.PeerOf(c).Addr().AsSlice()
@@ -98,7 +101,8 @@ func (r *Records) TakeOver(d *handover.Conn, fd int) error {
 	ip, _ := netip.AddrFromSlice(d.Peer)
 	r.SetPeer(slot, c, netip.AddrPortFrom(ip, c.port))
 	r.SetProfile(slot, d.Profile)
-	r.SetClient(slot, Client{Name: d.Client, Network: min(push.Network(d.Network), push.NetworkOther), Reports: d.Flags&handover.FlagReports != 0})
+	r.SetClient(slot, Client{Name: d.Client, Network: min(push.Network(d.Network), push.NetworkOther), Reports: d.Flags&handover.FlagReports != 0,
+		Receipts: d.Flags&handover.FlagReceipts != 0})
 	r.Cols.SetDrops(slot, d.Drops)
 	r.Cols.SetRTT(slot, d.RTT)
 	r.Totals.Open[c.proto]++

@@ -59,7 +59,8 @@ func (r *Records) sessionClient(slot uint32, c *Conn) outcome.Client {
 }
 
 func (r *Records) outcomeClient(slot uint32, c *Conn, detail string) outcome.Client {
-	client := outcome.Client{Addr: r.PeerOf(c).Addr(), User: r.node.Router.First(r.Handle(slot), c.Users), Detail: detail}
+	client := outcome.Client{Addr: r.PeerOf(c).Addr(), User: r.node.Router.First(r.Handle(slot), c.Users), Detail: detail,
+		Program: r.Client(slot).Name, Transport: c.Proto()}
 	if client.User == "" && c.State() == StateOpen {
 		client.User, client.Anonymous = strconv.Itoa(int(slot%anonymousMax)), true
 	}
@@ -80,12 +81,13 @@ func (r *Records) CountJoinFailure(slot uint32, c *Conn, err error) {
 	r.outcomes.Failed(pushdapi.RequestSubscribe, r.AppName(c), "group", r.outcomeClient(slot, c, err.Error()))
 }
 
-// CountReport counts a failure that a client has reported. user is empty unless a credential vouches for the name.
+// CountReport counts a report that a client has sent to the node itself. user is empty unless a credential vouches for the name.
 func (r *Records) CountReport(user string, report pushdapi.Report) {
 	app := ""
 	if a := r.node.Apps.Of(user); a != nil {
 		app = a.Name
 	}
+	report.Sample = "" // only a back end can tell whether it is right
 	r.outcomes.Reported(app, user, report)
 }
 
@@ -98,7 +100,7 @@ const slowLogin = 2 * time.Second
 
 // CountClose counts the outcomes that only the end of a connection shows.
 func (r *Records) CountClose(c *Conn, closed *stats.ClosedConn) {
-	client := outcome.Client{Addr: closed.Peer.Addr(), User: closed.User, Detail: closed.Detail}
+	client := outcome.Client{Addr: closed.Peer.Addr(), User: closed.User, Detail: closed.Detail, Program: closed.Labels.Client, Transport: closed.Proto}
 	switch {
 	case c.Why == push.CloseProxy:
 		r.outcomes.Refused(pushdapi.RequestBlocked, "", c.Why.String(), client)

@@ -4,7 +4,6 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
-	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/meter/service"
 )
 
@@ -14,28 +13,11 @@ import (
 // ReturnTime is how long a client may need to return after a poll or a lost connection.
 const ReturnTime = 10 * time.Second
 
-// pauseMin is the shortest pause between two polls that is worth its memory.
-const pauseMin = pushdapi.Timely / 10
-
 // ContinuePoll records that a poll follows its client's previous poll after a pause.
 func (r *Records) ContinuePoll(slot uint32, pause time.Duration) {
-	if pause < pauseMin {
-		return
+	if a, ms := &r.arrivals[slot], uint32(pause.Milliseconds()); ms > a.awayMS {
+		a.awayMS, a.polled = ms, true
 	}
-	if r.pauses == nil {
-		r.pauses = map[uint32]time.Duration{}
-	}
-	r.pauses[slot] = pause
-}
-
-// waitedForPoll returns how long a message has waited for the poll that gets it, given the time by which it is older
-// than the connection. age is the rest of its age.
-func (r *Records) waitedForPoll(slot uint32, c *Conn, older, age time.Duration) time.Duration {
-	wait := min(older, r.pauses[slot])
-	if age <= pushdapi.Timely && age+wait > pushdapi.Timely {
-		r.Fail(slot, c, service.Behind, "poll")
-	}
-	return wait
 }
 
 // leaveCensus stops counting a session's user, or does so after ReturnTime if the client is expected to poll again.

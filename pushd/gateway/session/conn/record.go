@@ -47,7 +47,8 @@ type Records struct {
 	census   *service.Census
 	replays  *service.Replays
 	wakes    service.Wakes
-	pauses   map[uint32]time.Duration // before the current poll, by slot
+	restarts *service.Restarts
+	arrivals []arrival // by slot
 	node     *Core
 	counts   *Counts
 	networks *Networks
@@ -88,7 +89,7 @@ const connSpace = 512
 func New(node *Shared, loop *reactor.Loop, capacity int, decrypted func(uint32, []byte) bool, failed func(uint32, push.CloseReason, string)) (*Records, error) {
 	r := &Records{node: &node.Core, counts: &node.Counts, networks: &node.Networks, outcomes: &node.Meters.Outcomes, Loop: loop, scratch: make([]byte, 0, 4<<10)}
 	r.unserved, r.census = service.NewUnserved(&node.Router.Wanted), &node.Meters.Census
-	r.replays = &node.Meters.Replays
+	r.replays, r.restarts = &node.Meters.Replays, &node.Meters.Restarts
 	r.Admission = &admission.Loop{WaitMax: node.Knobs.QueueWait.Get, Pacer: admission.Pacer{Loops: max(1, loop.Loops), Cores: runtime.GOMAXPROCS(0), Quota: node.Quota}}
 	n := int64(capacity) + 1 // slot 0 means no connection
 	err := r.mapColumns(n)
@@ -168,7 +169,8 @@ func (r *Records) mapColumns(n int64) error {
 	r.Cols = &stats.Columns{Loop: r.Loop.Index, Node: r.node.Node,
 		Ident: column(), Queued: column(), QBytes: column(), Drops: column(), RTT: column(), Owner: column(), WinOf: column(),
 		Sockets: slab.Take[atomic.Uint64](m, n), Win: slab.Take[decay.Windows](m, n), Keys: slab.Take[decay.Keys](m, n),
-		Service: slab.Take[decay.Service](m, n), SilentSince: column(), SocketWaited: column()}
+		Service: slab.Take[decay.Service](m, n), SilentSince: column(), SocketWaited: column(), Handling: slab.Take[atomic.Uint64](m, n)}
+	r.arrivals = slab.Take[arrival](m, n)
 	return nil
 }
 

@@ -41,7 +41,7 @@ func (r *Records) Discard(slot uint32, c *Conn) {
 func (r *Records) Delivered(slot uint32, c *Conn, transit, earlier, local time.Duration) (age time.Duration) {
 	age = transit + local
 	if earlier > 0 {
-		age += r.waitedForPoll(slot, c, earlier, age)
+		age += r.waitedOutside(slot, c, earlier, age)
 	}
 	if age <= pushdapi.Timely && !c.Is(flagUnserved) {
 		return age
@@ -104,12 +104,14 @@ func (r *Records) CountReturn(slot uint32, c *Conn, position string, replayed bo
 	if user == "" || c.Is(flagsTest) {
 		return
 	}
-	session := service.Hash(r.node.Epoch) ^ c.Opened()
-	r.outcomes.Attempted(r.AppName(c), lockout.Attempt{User: service.Hash(user), Position: service.Hash(position), Session: session, Replayed: replayed})
+	r.outcomes.Attempted(r.AppName(c), lockout.Attempt{User: service.Hash(user), Position: service.Hash(position), Session: r.sessionHash(c), Replayed: replayed})
 	if replayed && r.replays.Repeats(user, position, r.NowMS) {
 		r.Fail(slot, c, service.Delayed, pushdapi.DelayRepeated)
 	}
 }
+
+// sessionHash differs for the connections of one user on all nodes.
+func (r *Records) sessionHash(c *Conn) uint32 { return service.Hash(r.node.Epoch) ^ c.Opened() }
 
 // NoteDrops lets the gap at a client's return omit the dropped messages that it has not been told of, because they
 // already count as lost. Call it when the end of a connection is decided.
@@ -203,9 +205,10 @@ func (r *Records) SweepUnserved(holding bool) {
 	})
 }
 
-// AwaitAck records that a stored message was written. Only a WebSocket brings its own acknowledgements.
+// AwaitAck records that a stored message was written. Only a WebSocket brings its own acknowledgements, and a client
+// that sends receipts says itself when it is behind.
 func (r *Records) AwaitAck(slot uint32, c *Conn) {
-	if c.Proto() == push.ProtoWS && !c.Is(flagsTest) {
+	if c.Proto() == push.ProtoWS && !c.Is(flagsTest) && !r.Client(slot).Receipts {
 		r.unacked.Written(slot, c.Queue.App, r.NowMS)
 	}
 }
@@ -255,7 +258,7 @@ func (r *Records) endService(slot uint32, c *Conn) {
 	if c.Is(flagCounted) {
 		r.leaveCensus(slot, c)
 	}
-	delete(r.pauses, slot)
+	r.endHandling(slot)
 	if r.unanswered.has(slot) {
 		r.unanswered.clear(slot)
 	}

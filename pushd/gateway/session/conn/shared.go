@@ -116,6 +116,7 @@ type Meters struct {
 	Outcomes       outcome.Meter
 	Census         service.Census
 	Replays        service.Replays
+	Restarts       service.Restarts
 	History        *history.Log   // nil if none is kept
 	Traffic        *traffic.Meter // nil if closed connections are not ranked
 	Tap            *tap.Tap       // nil if nothing is mirrored

@@ -256,7 +256,7 @@ func (h *Handshakes) parse(slot uint32, b []byte) (_ *wire.Request, n int) {
 	req, n, err := wire.ParseRequest(b[:min(len(b), HeadMax)], h.access.Dialect)
 	if req != nil {
 		req.AllowOrigin = h.readableBy(req.Origin)
-		h.conns.SetClient(slot, conn.Client{Name: req.Client, Network: req.Network, Reports: req.Reports})
+		h.conns.SetClient(slot, conn.Client{Name: req.Client, Network: req.Network, Reports: req.Reports, Receipts: req.Receipts})
 	}
 	var bad *wire.HTTPError
 	switch {

@@ -81,7 +81,7 @@ func refusedRequest(why push.CloseReason) string {
 }
 
 func (h *Handshakes) claimedClient(slot uint32, r *wire.Request) outcome.Client {
-	client := outcome.Client{Addr: h.conns.PeerOf(h.conns.Conn(slot)).Addr()}
+	client := outcome.Client{Addr: h.conns.PeerOf(h.conns.Conn(slot)).Addr(), Program: r.Client, Transport: r.Proto}
 	if r.Token != "" {
 		client.User = auth.ClaimedUser(r.Token)
 	} else if len(r.Users) > 0 {

@@ -50,12 +50,13 @@ func (h *Handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 	}
 	if err := h.members.LoginAll(slot, c, id.Users, start.Resume()); err != nil {
 		h.countRefusal(slot, whyRefused(err), &wire.HTTPError{Code: whyRefused(err).String(), Message: err.Error()}, r)
-		h.greet(slot, c, r, "", nil) // the client keeps the position that it has
+		h.greet(slot, c, r, "", "", nil) // the client keeps the position that it has
 		h.out.End(slot, output.Graceful, whyRefused(err), err.Error())
 		return
 	}
 	start.LoggedIn()
 	h.conns.CountConnect(slot, c)
+	sample := h.conns.CountArrival(slot, c, r)
 	unbound := h.members.BindAll(slot, c, id.Groups, func(i int) router.Origin {
 		if i < claimed {
 			return router.ByToken
@@ -63,7 +64,7 @@ func (h *Handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 		return router.ByBackEnd
 	})
 	codes, refused := h.members.SubscribeAll(slot, c, r.Subscriptions)
-	start.Finish(h.heartbeat.TimeoutMS(slot, c), func(pos string) { h.greet(slot, c, r, pos, codes) })
+	start.Finish(h.heartbeat.TimeoutMS(slot, c), func(pos string) { h.greet(slot, c, r, pos, sample, codes) })
 	h.reportLostGroups(slot, c, r)
 	if unbound != nil {
 		h.out.Event(slot, c, protocol.Refused{Code: "group", Message: unbound.Error()})
@@ -95,8 +96,9 @@ func (h *Handshakes) readHistory(slot uint32, c *conn.Conn, r *wire.Request) {
 
 // greet queues the response head and the hello frame, after the users were
 // logged in: whoever has seen the hello can be reached.
-func (h *Handshakes) greet(slot uint32, c *conn.Conn, r *wire.Request, pos string, codes []string) {
+func (h *Handshakes) greet(slot uint32, c *conn.Conn, r *wire.Request, pos, sample string, codes []string) {
 	hello := protocol.Hello{Conn: h.conns.Handle(slot).String(), Epoch: h.node.Epoch, Heartbeat: h.heartbeat.Interval(slot, c), TTLMS: h.conns.TTLMS(c), RetryMS: r.RetryMS, Pos: pos}
+	hello.Sample = sample
 	hello.Incomplete = h.positions.Incomplete(slot, c)
 	hello.AllPositions = c.Is(conn.FlagAllPositions)
 	if len(r.Subscriptions) > 0 {

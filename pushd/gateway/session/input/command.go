@@ -89,6 +89,10 @@ func (s *commands) handle(slot uint32, c *conn.Conn, b []byte, binary bool) {
 }
 
 func (s *commands) count(slot uint32, c *conn.Conn, cmd *protocol.Command, code string, err error) {
+	s.conns.Heard(slot, c)
+	if cmd.Receipt != (protocol.Receipt{}) {
+		s.conns.CountReceipt(slot, c, cmd.Receipt)
+	}
 	switch cmd.Type {
 	case protocol.CmdBind:
 		s.members.CountSubscribe(slot, c, cmd.Group, code, err)
@@ -171,6 +175,9 @@ func (s *commands) report(slot uint32, c *conn.Conn, cmd *protocol.Command) erro
 	}
 	report.Client = s.conns.Client(slot).Name
 	s.conns.CountReport(user, report)
+	if user != "" && report.Stage == pushdapi.StageHandler {
+		s.conns.HandlerFailed(slot, c, report.Reason)
+	}
 	return nil
 }
 

@@ -103,7 +103,11 @@ func (o *Writer) pop(slot uint32, c *conn.Conn, now int64) {
 	n := o.queues.Head(&c.Queue)
 	meta := o.node.Messages.Meta(n.Msg)
 	local := o.meter.Delivered(slot, c.Opened(), meta, now)
-	o.written.Add(o.conns.Delivered(slot, c, meta.Transit.Duration(), time.Duration(now-meta.At)-local, local))
+	earlier := time.Duration(now-meta.At) - local
+	if meta.Stored && meta.Transit == 0 { // it may have been read from the store only for this connection
+		earlier = max(earlier, o.conns.StoredBefore(slot, c, n.Msg))
+	}
+	o.written.Add(o.conns.Delivered(slot, c, meta.Transit.Duration(), earlier, local))
 	o.history.Written(o.conns.Handle(slot), n.Msg, now)
 	if c.Is(conn.FlagTraced) {
 		o.trace.Written(slot, c, n)
