@@ -82,8 +82,8 @@ func (s *Server) setToken(ctx context.Context, r *http.Request, who identity, b 
 	c := newChange(r, who, state.OpToken, b.Ask, b.TokenSet)
 	c.all = true // no value changes
 	answer, err := s.commit(ctx, c, "")
-	if err == nil && b.Remove && !b.DryRun {
-		s.tokenRemoved(ctx, who, b.Name)
+	if err == nil && !b.DryRun {
+		s.tokensChanged(ctx, who, []keeperapi.TokenSet{b.TokenSet})
 	}
 	return answer, err
 }

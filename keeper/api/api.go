@@ -157,6 +157,7 @@ func (s *Server) routes() []route {
 		{"GET", "/v1/session", operate, s.session},
 		{"POST", "/v1/txn", operate, taking(s, s.txn)},
 		{"POST", "/v1/rollback", operate, taking(s, s.rollback)},
+		{"POST", "/v1/undo", operate, taking(s, s.undo)},
 		{"POST", "/v1/freeze", operate, taking(s, s.freeze)},
 		{"POST", "/v1/rollouts", operate, taking(s, s.startRollout)},
 		{"POST", "/v1/rollouts/{id}/advance", operate, taking(s, s.moveRollout(state.OpRolloutAdvance))},

@@ -27,6 +27,16 @@ type change struct {
 	refresh func() error
 }
 
+// outcome returns the transaction that a compound rollout amounts to, or nil for any other change. The events of such a
+// rollout's first step do not show what it changes.
+func (c *change) outcome() *state.Command {
+	start, ok := c.Body.(keeperapi.RolloutStart)
+	if !ok || !start.Compound() {
+		return nil
+	}
+	return &state.Command{Op: state.OpTxn, Body: keeperapi.Txn{Changes: start.Changes}}
+}
+
 // question returns a question without values. A change that only takes values back, such as a rollback, may lock users out.
 func (c *change) question(guarded string) *nodes.Question {
 	sets := slices.ContainsFunc(c.want, func(a keeperapi.Assign) bool { return !a.Unset })
@@ -68,7 +78,7 @@ func (s *Server) txn(ctx context.Context, r *http.Request, who identity, b *keep
 	if b.NowAll && !who.Role.Allows(keeperapi.RoleAdmin) {
 		return nil, refuse(keeperapi.CodeRole, "%s has role %s, but an emergency override (--now --all) needs admin", who.Who, who.Role)
 	}
-	if err := mayChange(who, knobsOf(b.Changes)...); err != nil {
+	if err := cmp.Or(mayChange(who, knobsOf(b.Changes)...), mayChangeTokens(who, b.Tokens)); err != nil {
 		return nil, err
 	}
 	if b.Guard, err = portableGuard(b.Guard); err != nil {
@@ -77,10 +87,20 @@ func (s *Server) txn(ctx context.Context, r *http.Request, who identity, b *keep
 	c := newChange(r, who, state.OpTxn, b.Ask, b.Txn)
 	c.want, c.all = b.Changes, b.NowAll
 	c.intended = b.Intended
+	var answer *keeperapi.Answer
 	if none := s.orphansOf(b.Changes); len(none) > 0 && !s.cfg.State.Answered(c.ID) {
-		return s.unsetOrphans(ctx, c, b.Txn, none)
+		answer, err = s.unsetOrphans(ctx, c, b.Txn, none)
+	} else {
+		answer, err = s.commit(ctx, c, b.Guard)
 	}
-	return s.commit(ctx, c, b.Guard)
+	if err != nil {
+		return nil, err
+	}
+	answer.TokenChanges = withoutHashes(b.Tokens)
+	if !b.DryRun {
+		s.tokensChanged(ctx, who, b.Tokens)
+	}
+	return answer, nil
 }
 
 type rollbackBody struct {
@@ -124,7 +144,7 @@ func (s *Server) startRollout(ctx context.Context, r *http.Request, who identity
 	if b.Changes, err = s.canonical(b.Changes); err != nil {
 		return nil, err
 	}
-	if err := mayChange(who, knobsOf(b.Changes)...); err != nil {
+	if err := cmp.Or(mayChange(who, knobsOf(b.Changes)...), mayChangeTokens(who, b.Tokens)); err != nil {
 		return nil, err
 	}
 	if b.Guard, err = portableGuard(b.Guard); err != nil {
@@ -156,7 +176,7 @@ func (s *Server) moveRollout(op state.Op) func(context.Context, *http.Request, i
 	return func(ctx context.Context, r *http.Request, who identity, b *keeperapi.RolloutMoveRequest) (any, error) {
 		m := keeperapi.RolloutMove{Rollout: r.PathValue("id"), Force: b.Force}
 		have, ok := s.cfg.State.Rollout(m.Rollout)
-		if err := mayChange(who, slices.Sorted(maps.Keys(have.Values))...); err != nil {
+		if err := cmp.Or(mayChange(who, slices.Sorted(maps.Keys(have.Values))...), mayChangeTokens(who, have.Tokens)); err != nil {
 			return nil, err
 		}
 		if ok && op == state.OpRolloutAdvance {
@@ -164,6 +184,7 @@ func (s *Server) moveRollout(op state.Op) func(context.Context, *http.Request, i
 		}
 		c := newChange(r, who, op, b.Ask, m)
 		c.all = true // the nodes were asked when the rollout began
+		defer s.RolloutMoved(ctx, m.Rollout)
 		return s.commit(ctx, c, "")
 	}
 }
@@ -208,7 +229,9 @@ func (s *Server) commit(ctx context.Context, c *change, guarded string) (*keeper
 	}
 	out.Result = r
 	events := s.eventsOf(c, &r)
-	out.Changes = s.deltas(events)
+	if c.outcome() == nil {
+		out.Changes = s.deltas(events)
+	}
 	out.Warnings = append(out.Warnings, s.hiddenVersions(out.Changes)...)
 	if c.ask.WaitMS > 0 && concerns(events, nil) {
 		wait, cancel := context.WithTimeout(ctx, time.Duration(c.ask.WaitMS)*time.Millisecond)
@@ -318,7 +341,14 @@ func sentence(p *keeperapi.Preflight) string {
 func (s *Server) questions(c *change, text []byte, guarded string, out *keeperapi.Answer) (func(string, map[string]string) *nodes.Question, error) {
 	plain := len(c.want) > 0
 	for _, a := range c.want {
-		plain = plain && !a.Unset
+		plain = plain && !a.Unset && !a.Lasting
+	}
+	if outcome := c.outcome(); outcome != nil {
+		var err error
+		outcome.At, plain = s.cfg.Now(), false
+		if text, err = state.Encode(*outcome); err != nil {
+			return nil, err
+		}
 	}
 	if plain && !c.ask.DryRun || c.all && !c.ask.DryRun {
 		return s.questionsOf(c, guarded), nil
@@ -330,8 +360,9 @@ func (s *Server) questions(c *change, text []byte, guarded string, out *keeperap
 	if f.Result.Error != nil {
 		return nil, f.Result.Error
 	}
+	out.Changes = s.deltas(f.Events)
 	if c.ask.DryRun {
-		out.Result, out.Changes = f.Result, s.deltas(f.Events)
+		out.Result = f.Result
 		out.Diff, out.DiffNodes = f.Diff[:min(len(f.Diff), keeperapi.NamesMax)], countNodes(f.Diff)
 	}
 	if plain {
@@ -394,7 +425,7 @@ func (s *Server) eventsOf(c *change, r *keeperapi.Result) []keeperapi.Event {
 	for _, a := range c.want {
 		nothing = nothing && a.Unset
 	}
-	if nothing || r.Revision == 0 {
+	if nothing && c.Op == state.OpTxn || r.Revision == 0 {
 		return nil
 	}
 	events, _ := s.cfg.State.Since(r.Revision - 1)

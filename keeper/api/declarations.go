@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/config/configitem"
 	"github.com/pushfleet/pushfleet/internal/config/knob"
 )
 
@@ -59,6 +60,9 @@ func (s *Server) canonical(changes []keeperapi.Assign) ([]keeperapi.Assign, erro
 		if a.Unset {
 			continue // what nobody declares any more must be removable
 		}
+		if d := configitem.AppKnob(a.Knob); err != nil && d != nil && a.Lasting {
+			decls, err = []keeperapi.Decl{*d}, nil
+		}
 		if err != nil {
 			return nil, err
 		}
@@ -76,8 +80,7 @@ func (s *Server) canonical(changes []keeperapi.Assign) ([]keeperapi.Assign, erro
 func canonicalFor(decls []keeperapi.Decl, a keeperapi.Assign) (string, error) {
 	var first error
 	for _, d := range decls {
-		text, err := knob.Canonical(knob.State{Name: d.Name, Type: d.Type, Unit: d.Unit, Default: d.Default,
-			Min: d.Min, Max: d.Max, Values: d.Values}, a.Value)
+		text, err := d.Canonical(a.Value)
 		if err == nil {
 			return text, nil
 		}

@@ -15,9 +15,9 @@ import (
 )
 
 func (s *Server) knobs(r *http.Request) (any, error) {
-	names := slices.DeleteFunc(s.cfg.State.Knobs(), configitem.IsKnob) // so that an import with --prune leaves them alone
-	out := make([]keeperapi.KnobInfo, 0, len(names))
 	c := s.catalogue()
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(c.decls)), configitem.IsKnob)
+	out := make([]keeperapi.KnobInfo, 0, len(names))
 	for _, name := range names {
 		out = append(out, c.info(name))
 	}
@@ -61,6 +61,13 @@ func (s *Server) catalogue() *catalogue {
 	for _, hash := range slices.Sorted(maps.Keys(schemas)) {
 		for _, d := range schemas[hash] {
 			c.declare(d, live[hash])
+		}
+	}
+	for _, values := range c.values {
+		for name := range values {
+			if d := configitem.AppKnob(name); d != nil && c.decls[name] == nil { // its application does not exist now
+				c.declare(*d, 0)
+			}
 		}
 	}
 	c.scopes = slices.SortedFunc(maps.Keys(c.values), weakestFirst)
@@ -153,7 +160,13 @@ func (s *Server) explain(r *http.Request) (any, error) {
 func (s *Server) freezes(*http.Request) (any, error) { return list(s.cfg.State.Freezes()), nil }
 func (s *Server) limits(*http.Request) (any, error)  { return s.cfg.State.Limits(), nil }
 
-func (s *Server) rollouts(*http.Request) (any, error) { return list(s.cfg.State.Rollouts()), nil }
+func (s *Server) rollouts(*http.Request) (any, error) {
+	all := list(s.cfg.State.Rollouts())
+	for i := range all {
+		all[i].Tokens = withoutHashes(all[i].Tokens)
+	}
+	return all, nil
+}
 
 func (s *Server) audit(r *http.Request) (any, error) {
 	n := 0
@@ -273,6 +286,7 @@ func (s *Server) rollout(r *http.Request) (any, error) {
 	if !ok {
 		return nil, refuse(keeperapi.CodeRollout, "there is no rollout %q; see pushctl knob rollout list", clip(id, 100))
 	}
+	ro.Tokens = withoutHashes(ro.Tokens)
 	out := keeperapi.RolloutInfo{Rollout: ro, NowMS: s.cfg.Now()}
 	s.cfg.Sessions.DescribeUsers(&out)
 	seen := s.cfg.Sessions.Seen()

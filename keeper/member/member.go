@@ -126,7 +126,8 @@ func Open(cfg Config) (*Member, error) {
 func (m *Member) build() {
 	id := m.cfg.Store.ID
 	m.nodes = nodes.New(nodes.Config{State: m.state, Hub: m.hub, Propose: m.Propose, Now: m.clock.Now, Member: id,
-		Cluster: func() string { return m.store.Stats().Cluster }, Log: m.log, Timing: m.cfg.Timing, Inside: m.cfg.Inside})
+		Cluster: func() string { return m.store.Stats().Cluster }, Log: m.log, Timing: m.cfg.Timing, Inside: m.cfg.Inside,
+		RolloutMoved: func(ctx context.Context, id string) { m.api.RolloutMoved(ctx, id) }})
 	m.trust = trust.New(trust.Config{Member: m, State: m.state, Hub: m.hub, Sessions: m.nodes, Now: m.clock.Now, Log: m.log,
 		Seed: m.seedFile(), Identity: m.cfg.Identity, DropRevoked: m.store.DropRevoked})
 	m.acme = m.newACME()

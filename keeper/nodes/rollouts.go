@@ -112,6 +112,7 @@ func (d *Sessions) rollouts(ctx context.Context) time.Duration {
 		}
 		l := d.look(r, seen)
 		d.trials.judge(&l, all, d.cfg.State.Nodes(), seen)
+		d.trials.followSettings(&l, seen, d.cfg.State)
 		d.trials.followUsers(&l, seen, d.cfg.State)
 		d.act(ctx, &r, decide(l))
 		wait = min(wait, lookMost)
@@ -128,6 +129,9 @@ func (d *Sessions) act(ctx context.Context, r *keeperapi.Rollout, v verdict) {
 	case !needed || !d.propose(ctx, c):
 	case c.Op == state.OpRolloutAdvance:
 		d.cfg.Log.Info("rollout", "rollout", r.ID, "step", v.step, "of", len(r.Steps))
+		if d.cfg.RolloutMoved != nil {
+			d.cfg.RolloutMoved(ctx, r.ID)
+		}
 	default:
 		d.cfg.Log.Warn("rollout ended", "rollout", r.ID, "node", v.broke, "why", v.why)
 	}
@@ -180,19 +184,6 @@ func (d *Sessions) stepRevision(r *keeperapi.Rollout) uint64 {
 	return step
 }
 
-// doneRevision is the revision at which a rollout finished, or 0 if it did not.
-func (d *Sessions) doneRevision(r *keeperapi.Rollout) uint64 {
-	for knob := range r.Values {
-		changes, _, _ := d.cfg.State.History(knob)
-		for _, c := range changes {
-			if c.Kind == keeperapi.KindRolloutDone && c.New != nil && c.New.Rollout == r.ID {
-				return c.Revision
-			}
-		}
-	}
-	return 0
-}
-
 // takeBack ends for all what broke a guard on one node: the rollout, or the
 // values of that revision if nobody has changed them since.
 func (d *Sessions) takeBack(ctx context.Context, b broken) {
@@ -207,7 +198,7 @@ func (d *Sessions) takeBack(ctx context.Context, b broken) {
 		case b.Revision != r.Revision: // the report is about another revision than the rollout's
 			return
 		}
-		b.Revision = d.doneRevision(&r) // the guard failed during the rollout, but the report is late
+		b.Revision = d.cfg.State.DoneRevision(r.ID) // the guard failed during the rollout, but the report is late
 	}
 	if !d.stands(b) {
 		return
@@ -253,6 +244,9 @@ type look struct {
 	users    canary.Verdict
 	harmedAt keeperapi.Time // since when users has had a harm
 
+	// switchedAt is when a changed node was last seen without the rollout's start settings in force; 0 for never.
+	switchedAt keeperapi.Time
+
 	// These are set only while the scope has users, and none of them has tried the values for a whole soak time.
 	trying   bool // the changed nodes have users now
 	stranded bool // they have none, and the next step would reach more nodes with users than a first step may
@@ -265,6 +259,7 @@ type reached struct {
 	connected bool   // has a session
 	applied   bool   // holds the rollout's revision
 	nacked    string // its reason, if it refused it
+	switching bool   // it has the rollout's start settings, but does not serve with them yet
 }
 
 // verdict is what to do with a rollout.
@@ -280,7 +275,7 @@ type verdict struct {
 // Until users have tried the values, the rollout reaches no more nodes with users than its first step may.
 func decide(l look) verdict {
 	r := &l.rollout
-	soaked := l.now >= r.SoakedAt() || r.StepIsEmpty()
+	soaked := l.now >= max(r.SoakedAt(), l.switchedAt+keeperapi.Time(r.SoakMS)) || r.StepIsEmpty()
 	waiting := ""
 	for _, n := range l.reached {
 		switch {
@@ -288,6 +283,10 @@ func decide(l look) verdict {
 			return verdict{-1, n.id, "rejected the change: " + n.nacked}
 		case n.dead && !r.All:
 			return verdict{-1, n.id, "went down after the change"}
+		case n.switching && l.now >= r.StepAt+switchMaxMS:
+			return verdict{-1, n.id, fmt.Sprintf("has not switched to the settings within %d s", switchMaxMS/1000)}
+		case n.switching:
+			soaked = false
 		case !n.applied && (n.connected || !r.All) && waiting == "":
 			waiting = n.id
 		}

@@ -60,7 +60,7 @@ func (s *session) undoJoinIfBarred(ctx context.Context) error {
 // mayKnowSecret is asked after a frame with the fleet's secret was made and before it is sent, so
 // a secret that is newer than the removal of the node or of its token never reaches the node.
 func (s *session) mayKnowSecret() bool {
-	return s.barred() == nil && (s.by == "" || s.all.cfg.State.HasToken(s.by))
+	return s.barred() == nil && (s.by == "" || s.all.cfg.State.TokenAllows(s.by, keeperapi.RoleOperate))
 }
 
 // TrustChanged ends the sessions of removed nodes, and sends the others the current secrets.

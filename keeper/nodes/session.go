@@ -298,9 +298,9 @@ func (s *session) lively() bool {
 func (s *session) seen() Seen {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	out := Seen{Applied: s.held, Nacked: s.ack.Nacked, Reason: s.ack.Reason, Drift: s.drift}
+	out := Seen{Applied: s.held, Acked: s.ack.Applied, Nacked: s.ack.Nacked, Reason: s.ack.Reason, Drift: s.drift}
 	if s.beat != nil {
-		out.Figures = s.beat.Figures
+		out.Reported, out.Load, out.Figures = true, s.beat.Load, s.beat.Figures
 		out.Harms = s.beat.Harms
 		out.Problems = s.beat.Problems
 	}

@@ -53,7 +53,9 @@ type Config struct {
 	Cluster func() string
 	Log     *slog.Logger
 	Timing  Timing
-	Inside  string // node that this keeper is a part of, and that comes to it for certain
+	// RolloutMoved is called after the leader has advanced a rollout. It may be nil.
+	RolloutMoved func(ctx context.Context, id string)
+	Inside       string // node that this keeper is a part of, and that comes to it for certain
 }
 
 // Timing holds how often nodes and keepers hear of each other.
@@ -118,6 +120,7 @@ func New(cfg Config) *Sessions {
 // to the leader's API address that away returns ("" if not known).
 func (d *Sessions) Open(ctx context.Context, away func() string) {
 	d.peers.Lead()
+	d.trials.lead(d.cfg.State.Revision())
 	d.mu.Lock()
 	d.open = true
 	d.mu.Unlock()
@@ -149,9 +152,12 @@ func (d *Sessions) Len() int {
 // Seen is what a session knows of its node beside the replicated state.
 type Seen struct {
 	Applied  uint64 // revision that it holds
+	Acked    uint64 // the last revision that changed its own values
 	Nacked   uint64
 	Reason   string
 	Drift    []keeperapi.Drift
+	Reported bool // the fields below are from a heartbeat
+	Load     map[string]float64
 	Figures  map[string]float64
 	Harms    []keeperapi.Harm
 	Problems []keeperapi.Problem

@@ -14,11 +14,17 @@ import (
 // aftermathMS is for how long the users of an undone rollout may still count as hurt.
 const aftermathMS = keeperapi.Time(canary.Aftermath / time.Millisecond)
 
-// trials is what the leader has seen of the users during each rollout. A new leader takes the nodes' state at its
-// election for the time before the rollout.
+// trials is what the leader has seen of the users during each rollout.
 type trials struct {
 	mu        sync.Mutex
 	byRollout map[string]*trial
+	elected   uint64 // the revision at which this keeper became the leader
+}
+
+func (t *trials) lead(revision uint64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.elected = revision
 }
 
 type trial struct {
@@ -32,10 +38,14 @@ type trial struct {
 
 	usersSince keeperapi.Time // since when the changed nodes have had users without a break; 0 while they have none
 	tried      bool           // they have had users for a whole soak time
+
+	inherited  bool            // an earlier leader has started the rollout
+	switched   map[string]bool // nodes that have served with the rollout's start settings
+	switchedAt keeperapi.Time  // see look
 }
 
 func newTrial(r *keeperapi.Rollout) *trial {
-	return &trial{before: map[string][]keeperapi.Harm{}, problems: map[string][]keeperapi.Problem{}, usersSince: r.StepAt}
+	return &trial{before: map[string][]keeperapi.Harm{}, problems: map[string][]keeperapi.Problem{}, usersSince: r.StepAt, switched: map[string]bool{}}
 }
 
 // keepReference remembers the first report of a node. A report from an incident serves only until that incident ends:
@@ -50,6 +60,20 @@ func (t *trial) keepReference(node string, now Seen) {
 	}
 }
 
+// assumeReference replaces the reference that only an earlier leader has seen. The node has the change already, so its
+// harms and new problems may come from it. The comparison with the other nodes still excuses what all nodes share.
+func (t *trial) assumeReference(node string, now Seen, age keeperapi.Time) {
+	if t.before[node] != nil || now.Harms == nil {
+		return
+	}
+	before := slices.Clone(now.Harms)
+	for i := range before {
+		before[i].Part, before[i].Incident = 0, false
+	}
+	t.before[node] = before
+	t.problems[node] = slices.DeleteFunc(slices.Clone(now.Problems), func(p keeperapi.Problem) bool { return p.Seconds*1000 <= float64(age) })
+}
+
 func reaches(r *keeperapi.Rollout, n *keeperapi.Node) bool {
 	return slices.Contains(r.Nodes, n.ID) || r.All && r.Scope.Covers(n.ID, n.Labels)
 }
@@ -60,6 +84,7 @@ func reaches(r *keeperapi.Rollout, n *keeperapi.Node) bool {
 func (t *trials) begin(l *look, rollouts []keeperapi.Rollout) *trial {
 	const rememberedMS = 5 * aftermathMS
 	own := newTrial(&l.rollout)
+	own.inherited = t.elected != 0 && l.rollout.Revision <= t.elected
 	for _, r := range slices.Backward(rollouts) {
 		earlier := t.byRollout[r.ID]
 		if earlier == nil || earlier.harmedAt == 0 || r.Phase != keeperapi.PhaseBroke || l.now-r.EndedAt > rememberedMS {
@@ -95,6 +120,9 @@ func (t *trials) judge(l *look, rollouts []keeperapi.Rollout, nodes []keeperapi.
 	var all []canary.Node
 	own.clouded = false
 	for _, n := range nodes {
+		if own.inherited && reaches(&l.rollout, &n) {
+			own.assumeReference(n.ID, seen[n.ID], l.now-l.rollout.Started)
+		}
 		own.keepReference(n.ID, seen[n.ID])
 		one := canary.Node{Name: n.ID, Changed: reaches(&l.rollout, &n), Before: own.before[n.ID], Now: seen[n.ID].Harms,
 			ProblemsBefore: own.problems[n.ID], Problems: seen[n.ID].Problems}
@@ -105,6 +133,9 @@ func (t *trials) judge(l *look, rollouts []keeperapi.Rollout, nodes []keeperapi.
 			}
 		}
 		all = append(all, one)
+	}
+	for i, n := range l.reached { // a new leader must hear how the users fare before it continues
+		l.reached[i].applied = n.applied && (!own.inherited || seen[n.id].Reported)
 	}
 	l.users = canary.Judge(all)
 	if l.users.Harm != "" && l.now < own.clearAt {

@@ -34,3 +34,30 @@ func TestSecondAttemptIsComparedWithTheTimeBeforeTheFirst(t *testing.T) {
 		t.Errorf("afterwards: %+v", v)
 	}
 }
+
+func TestNewLeaderDoesNotTakeARolloutsHarmForUsual(t *testing.T) {
+	f := func(hurtOnChanged, hurtElsewhere float64, wantHarm bool) {
+		t.Helper()
+		var all trials
+		all.lead(8)
+		r := keeperapi.Rollout{ID: "ro7", Revision: 7, Phase: keeperapi.PhaseRunning, Nodes: []string{"a"}}
+		report := func(hurt float64) Seen {
+			return Seen{Reported: true, Harms: []keeperapi.Harm{{Kind: keeperapi.HarmUnserved, Share: chance.Share{Part: hurt, Of: 100}}}}
+		}
+		judge := func(seen map[string]Seen) look {
+			l := look{now: 1000, rollout: r, reached: []reached{{id: "a", connected: true, applied: true}}}
+			all.prune([]keeperapi.Rollout{r})
+			all.judge(&l, nil, []keeperapi.Node{{ID: "a"}, {ID: "b"}}, seen)
+			return l
+		}
+		if l := judge(map[string]Seen{"a": {}}); l.reached[0].applied {
+			t.Error("the step can pass before the changed node has reported")
+		}
+		if l := judge(map[string]Seen{"a": report(hurtOnChanged), "b": report(hurtElsewhere)}); (l.users.Harm != "") != wantHarm {
+			t.Errorf("%v and %v hurt users: %+v", hurtOnChanged, hurtElsewhere, l.users)
+		}
+	}
+	f(40, 0, true)
+	f(40, 40, false)
+	f(0, 0, false)
+}

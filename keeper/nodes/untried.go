@@ -42,10 +42,8 @@ func plan(b *keeperapi.RolloutStart, seen map[string]Seen, s *state.State, now k
 	if b.Intended || b.SoakMS == 0 || len(b.Changes) == 0 || len(b.Steps) >= state.StepsMax {
 		return b.Steps
 	}
-	r := keeperapi.Rollout{Scope: b.Changes[0].Scope, Values: map[string]string{}, Steps: []string{keeperapi.StepAll}}
-	for _, a := range b.Changes {
-		r.Values[a.Knob] = a.Value
-	}
+	r := state.Planned(b)
+	r.Steps = []string{keeperapi.StepAll}
 	order := s.WouldReach(r, 0, now)
 	if !canary.CanJudge(usersOn(order, seen)) {
 		return b.Steps

@@ -31,7 +31,7 @@ func newStage(t *testing.T, steps string, users ...float64) *stage {
 	for i := range users {
 		s.apply(state.Command{Op: state.OpJoin, Body: keeperapi.Join{ID: fmt.Sprint("gw-", i), Schema: schema.Hash(), Definition: schema, LeaseMS: 3_600_000}})
 	}
-	s.order = s.d.cfg.State.WouldReach(keeperapi.Rollout{Scope: keeperapi.Fleet, Steps: []string{"all"}}, 0, s.now)
+	s.order = s.d.cfg.State.WouldReach(keeperapi.Rollout{Scope: keeperapi.Fleet, Values: map[string]string{"tap.on": "on"}, Steps: []string{"all"}}, 0, s.now)
 	start := keeperapi.RolloutStart{Changes: []keeperapi.Assign{{Knob: "tap.on", Scope: keeperapi.Fleet, Value: "on"}}, Steps: strings.Split(steps, ","), SoakMS: 40_000}
 	start.Steps = plan(&start, s.seen(), s.d.cfg.State, s.now)
 	if !IsPlanOf(start.Steps, strings.Split(steps, ",")) {

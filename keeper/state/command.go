@@ -5,13 +5,14 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // Version is the newest version of commands and snapshots that this build reads. A leader writes no command that one
 // of the members cannot read. So releases mix during an upgrade, and can be rolled back until something new is used.
-const Version = 9
+const Version = 10
 
 // VersionBase is the version of each command that uses nothing newer. Every supported release reads it. A log can
 // still have commands of all earlier versions.
@@ -19,11 +20,14 @@ const VersionBase = 9
 
 // FirstRelease returns the first release that reads a version, from 1 to Version.
 func FirstRelease(version int) string {
-	return [Version]string{"0.1.0", "0.2.0", "0.2.0", "0.2.0", "0.3.0", "0.4.0", "0.6.0", "0.7.0", "0.9.0"}[version-1]
+	return [Version]string{"0.1.0", "0.2.0", "0.2.0", "0.2.0", "0.3.0", "0.4.0", "0.6.0", "0.7.0", "0.9.0", "0.10.0"}[version-1]
 }
 
 // versionLists is the one from which on knobs take lists.
 const versionLists = 4
+
+// versionCompound is the version of lasting changes, of compound rollouts, and of tokens in a transaction.
+const versionCompound = 10
 
 // CommandBytesMax bounds one encoded command.
 const CommandBytesMax = 4 << 20
@@ -132,8 +136,17 @@ type Command struct {
 // Needs returns the version that a keeper must support to read the command. A new operation or field gets its case
 // here, with Version raised.
 func (c *Command) Needs() int {
-	if b, ok := c.Body.(Restoration); ok {
+	switch b := c.Body.(type) {
+	case Restoration:
 		return max(VersionBase, b.Version)
+	case keeperapi.Txn:
+		if len(b.Tokens) > 0 || slices.ContainsFunc(b.Changes, isLasting) {
+			return versionCompound
+		}
+	case keeperapi.RolloutStart:
+		if b.Compound() {
+			return versionCompound
+		}
 	}
 	return VersionBase
 }

@@ -78,6 +78,9 @@ func (s *State) neededDocuments(now keeperapi.Time) map[string]*document {
 		}
 		if r := s.rolloutOf(knob); r != nil {
 			keep(r.Values[knob])
+			for _, a := range r.Changes {
+				keep(a.Value)
+			}
 		}
 		for _, id := range s.latestVersions(knob) {
 			keep(id)

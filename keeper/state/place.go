@@ -104,6 +104,25 @@ func above(old *keeperapi.Value, v keeperapi.Value) *keeperapi.Value {
 	return &v
 }
 
+func isLasting(a keeperapi.Assign) bool { return a.Lasting }
+
+// assigned returns what a place holds after a change. v is the new value, unless the change unsets it.
+func assigned(old *keeperapi.Value, a keeperapi.Assign, v keeperapi.Value) *keeperapi.Value {
+	switch {
+	case a.Lasting && old != nil && old.Deadline != 0:
+		v.Guard = "" // a node cannot watch a value that is not in force
+		temporary := *old
+		temporary.Before = assigned(old.Before, a, v)
+		if old.Guard != "" {
+			temporary.Under = assigned(old.Under, a, v)
+		}
+		return &temporary
+	case a.Unset:
+		return nil
+	}
+	return above(old, v)
+}
+
 func depth(v *keeperapi.Value) (n int) {
 	for ; v != nil; v = v.Before {
 		n++

@@ -26,7 +26,8 @@ type rollout struct {
 	in map[string]bool // derived: Nodes
 	// given is what the nodes reached hold, by knob; each keeps the revision
 	// of the start.
-	given map[string]*keeperapi.Value
+	given   map[string]*keeperapi.Value
+	changes map[place]keeperapi.Assign // derived: Changes
 }
 
 // read derives what is not in the snapshot.
@@ -34,6 +35,10 @@ func (r *rollout) read() {
 	r.in = make(map[string]bool, len(r.Nodes))
 	for _, id := range r.Nodes {
 		r.in[id] = true
+	}
+	r.changes = make(map[place]keeperapi.Assign, len(r.Changes))
+	for _, a := range r.Changes {
+		r.changes[place{a.Scope, a.Knob}] = a
 	}
 	r.given = make(map[string]*keeperapi.Value, len(r.Values))
 	for knob, v := range r.Values {
@@ -50,6 +55,12 @@ func (r *rollout) value(v string, revision uint64, at keeperapi.Time) *keeperapi
 // reached, that is what the node would hold with the rollout done.
 func (r *rollout) valueFor(s *State, n *keeperapi.Node, knob string) *keeperapi.Value {
 	v := r.given[knob]
+	if v != nil && r.Changes != nil {
+		if !r.in[n.ID] && !r.All {
+			return nil
+		}
+		return r.outcome(s, n, knob)
+	}
 	if v == nil || r.in[n.ID] || r.All && r.Scope.Covers(n.ID, n.Labels) && !s.shielded(n, r.Scope, knob) {
 		return v
 	}
@@ -128,7 +139,7 @@ func (s *State) judgeStart(c *command, b *keeperapi.RolloutStart) (commit, *keep
 	if no := s.judgeChanges(c, b.Changes, b.IfRev, false); no != nil {
 		return nil, no
 	}
-	if no := judgePlan(b); no != nil {
+	if no := cmp.Or(judgePlan(c, b), s.judgeTokens(c, b.Tokens)); no != nil {
 		return nil, no
 	}
 	if len(s.running) >= rolloutsRunningMax {
@@ -142,15 +153,13 @@ func (s *State) judgeStart(c *command, b *keeperapi.RolloutStart) (commit, *keep
 			return nil, no
 		}
 	}
-	r := &rollout{Rollout: keeperapi.Rollout{ID: s.nextRolloutID(), Phase: keeperapi.PhaseRunning,
-		Scope: b.Changes[0].Scope, Values: map[string]string{}, Steps: b.Steps, SoakMS: b.SoakMS, Guard: b.Guard, Intended: b.Intended,
-		Revision: s.revision + 1, Started: c.At, Who: c.Who, Why: c.Why, From: c.From}}
-	for _, a := range b.Changes {
-		r.Values[a.Knob] = a.Value
-	}
+	r := &rollout{Rollout: Planned(b)}
+	r.ID, r.Revision = s.nextRolloutID(), s.revision+1
+	r.Started, r.Who, r.Why, r.From = c.At, c.Who, c.Why, c.From
 	if b.ForMS > 0 {
 		r.Deadline = c.At + keeperapi.Time(b.ForMS)
 	}
+	r.read()
 	next := s.choose(r, 0, c.At)
 	if next.of == 0 {
 		return nil, refuse(keeperapi.CodeUnknownNode,
@@ -160,16 +169,26 @@ func (s *State) judgeStart(c *command, b *keeperapi.RolloutStart) (commit, *keep
 		t.what = fmt.Sprintf("start rollout %s of %s on %s: %s", r.ID, r.describe(), r.Scope, strings.Join(r.Steps, ", "))
 		s.rollouts[r.ID] = r
 		s.started, s.running = append(s.started, r), append(s.running, r)
-		r.read()
 		return s.step(t, r, 0, next)
 	}, nil
 }
 
-func judgePlan(b *keeperapi.RolloutStart) *keeperapi.Error {
-	for _, a := range b.Changes {
-		if a.Unset || a.Scope != b.Changes[0].Scope {
-			return refuseKnob(keeperapi.CodeScope, a.Knob, "a rollout can only set knobs in one scope: unset %s in a separate transaction", a.Knob)
-		}
+// Planned returns the rollout that a request with at least one change would start, without its ID and origin.
+func Planned(b *keeperapi.RolloutStart) keeperapi.Rollout {
+	r := keeperapi.Rollout{Phase: keeperapi.PhaseRunning, Scope: b.Changes[0].Scope, Values: map[string]string{},
+		Steps: b.Steps, SoakMS: b.SoakMS, Guard: b.Guard, Intended: b.Intended}
+	for _, a := range slices.Backward(b.Changes) {
+		r.Values[a.Knob] = a.Value
+	}
+	if b.Compound() {
+		r.Scope, r.Changes, r.Tokens = keeperapi.Fleet, b.Changes, b.Tokens
+	}
+	return r
+}
+
+func judgePlan(c *command, b *keeperapi.RolloutStart) *keeperapi.Error {
+	if b.Compound() && (b.ForMS > 0 || c.V < versionCompound) {
+		return refuse(keeperapi.CodeScope, "a temporary rollout can only set knobs in one scope: omit the duration, or make the other changes separately")
 	}
 	if b.SoakMS < 0 || b.SoakMS > forMax {
 		return refuse(keeperapi.CodeMalformed, "invalid soak time of %d ms: it must not be negative", b.SoakMS)
@@ -264,15 +283,25 @@ func (s *State) step(t *turn, r *rollout, step int, next choice) keeperapi.Resul
 // finish makes the values those of the scope.
 func (s *State) finish(t *turn, r *rollout) keeperapi.Result {
 	s.stop(t, r, keeperapi.PhaseDone, t.Who, "")
-	for _, knob := range slices.Sorted(maps.Keys(r.Values)) {
-		p := place{r.Scope, knob}
-		v := r.value(r.Values[knob], t.revision, t.At)
+	changes := r.Changes
+	if changes == nil {
+		for _, knob := range slices.Sorted(maps.Keys(r.Values)) {
+			changes = append(changes, keeperapi.Assign{Knob: knob, Scope: r.Scope, Value: r.Values[knob]})
+		}
+	}
+	for _, a := range changes {
+		p := place{a.Scope, a.Knob}
+		v := r.value(a.Value, t.revision, t.At)
 		if s.documents[v.Value] != nil { // months later, the guard would bring back an expired certificate or a revoked key
 			v.Guard = ""
 		}
-		s.change(t, keeperapi.KindRolloutDone, p, above(s.at(p), *v))
+		s.change(t, keeperapi.KindRolloutDone, p, assigned(s.at(p), a, *v))
 	}
-	return keeperapi.Result{Rollout: r.ID, Changed: len(r.Values)}
+	if len(r.Tokens) > 0 {
+		t.what += ", " + describeTokens(r.Tokens)
+		s.changeTokens(t, r.Tokens)
+	}
+	return keeperapi.Result{Rollout: r.ID, Changed: len(changes)}
 }
 
 var endKinds = map[keeperapi.Phase]keeperapi.Kind{
@@ -348,24 +377,29 @@ type choice struct {
 
 // choose ranks the candidates by a hash of rollout and node, so that every
 // member picks the same, no node is always first, and a larger share contains
-// a smaller one. Those reached before stay and count.
+// a smaller one. Those reached before stay and count. The nodes that get most of a compound
+// rollout's changes come first, so that its first step tries as much as it can.
 func (s *State) choose(r *rollout, step int, at keeperapi.Time) choice {
 	type ranked struct {
-		id   string
-		rank uint64
+		id      string
+		changes int
+		rank    uint64
 	}
 	var fresh []ranked
 	of := 0
 	for _, n := range s.nodes { // any order: sorted below
-		if !s.candidate(r, n, at) {
+		changes := s.changesFor(r, n, at)
+		if changes == 0 {
 			continue
 		}
 		of++
 		if !r.in[n.ID] {
-			fresh = append(fresh, ranked{n.ID, rank(r.ID, n.ID)})
+			fresh = append(fresh, ranked{n.ID, changes, rank(r.ID, n.ID)})
 		}
 	}
-	slices.SortFunc(fresh, func(a, b ranked) int { return cmp.Or(cmp.Compare(a.rank, b.rank), cmp.Compare(a.id, b.id)) })
+	slices.SortFunc(fresh, func(a, b ranked) int {
+		return cmp.Or(cmp.Compare(b.changes, a.changes), cmp.Compare(a.rank, b.rank), cmp.Compare(a.id, b.id))
+	})
 	want, _ := keeperapi.StepSize(r.Steps[step], of)
 	want = min(max(want-len(r.Nodes), 0), len(fresh))
 	c := choice{of: of, all: r.Steps[step] == keeperapi.StepAll}
@@ -375,18 +409,50 @@ func (s *State) choose(r *rollout, step int, at keeperapi.Time) choice {
 	return c
 }
 
-// candidate tells whether a node can be reached: alive, in the scope, it
-// declares all the knobs, and nothing set more closely hides them.
-func (s *State) candidate(r *rollout, n *keeperapi.Node, at keeperapi.Time) bool {
+// changesFor returns how many of a rollout's knobs a live node can try. A rollout of one scope needs a node in that
+// scope that declares all its knobs, and on which no narrower scope hides one.
+func (s *State) changesFor(r *rollout, n *keeperapi.Node, at keeperapi.Time) (count int) {
 	if at >= n.Lease || !r.Scope.Covers(n.ID, n.Labels) {
-		return false
+		return 0
 	}
 	for knob := range r.Values {
-		if !s.declares(n, knob) || s.shielded(n, r.Scope, knob) {
-			return false
+		switch {
+		case r.Changes == nil && (!s.declares(n, knob) || s.shielded(n, r.Scope, knob)):
+			return 0
+		case r.Changes == nil || s.declares(n, knob) && r.outcome(s, n, knob) != nil:
+			count++
 		}
 	}
-	return true
+	return count
+}
+
+// outcome returns the value that a compound rollout gives to a node that it has reached: what the node holds once the
+// rollout is done. It returns nil if that is the present value, or a temporary one.
+func (r *rollout) outcome(s *State, n *keeperapi.Node, knob string) *keeperapi.Value {
+	scopes := []keeperapi.Scope{keeperapi.Fleet}
+	for name, value := range n.Labels { // any order: winner compares the groups
+		scopes = append(scopes, keeperapi.Scope(name+"="+value))
+	}
+	var before, after []layer
+	for _, scope := range append(scopes, keeperapi.NodeScope(n.ID)) {
+		v := s.at(place{scope, knob})
+		before = append(before, layer{scope, v})
+		if a, changes := r.changes[place{scope, knob}]; changes {
+			v = assigned(v, a, *r.value(a.Value, r.Revision, r.Started))
+		}
+		after = append(after, layer{scope, v})
+	}
+	old, _ := winner(before, 0)
+	next, isSet := winner(after, 0)
+	switch {
+	case text(old.value) == text(next.value), isSet && next.value.Deadline != 0:
+		return nil
+	case isSet:
+		return r.value(next.value.Value, r.Revision, r.Started)
+	case s.declares(n, knob):
+		return r.value(s.schemas[n.Schema].knobs[knob].Default, r.Revision, r.Started)
+	}
+	return nil
 }
 
 // shielded tells whether a value closer to the node than the scope hides the

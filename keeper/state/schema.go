@@ -61,7 +61,7 @@ func (s *State) accepts(a keeperapi.Assign, c *command) *keeperapi.Error {
 			}
 		}
 	}
-	if !known {
+	if !known && !a.Lasting {
 		return refuseKnob(keeperapi.CodeUnknownKnob, a.Knob, "no node declares a knob %q: see pushctl knob list", shortened(a.Knob))
 	}
 	if e := s.knownByNode(a); e != nil || len(refusing) == 0 {
@@ -76,7 +76,7 @@ func (s *State) accepts(a keeperapi.Assign, c *command) *keeperapi.Error {
 
 // knownByNode checks that a single node exists and declares the knob.
 func (s *State) knownByNode(a keeperapi.Assign) *keeperapi.Error {
-	if a.Scope.Layer() != keeperapi.LayerNode {
+	if a.Scope.Layer() != keeperapi.LayerNode || a.Lasting {
 		return nil
 	}
 	_, id := a.Scope.Label()

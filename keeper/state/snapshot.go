@@ -31,6 +31,8 @@ type image struct {
 	Trust     *Trust                                          `json:"trust,omitempty"`
 	Documents map[string]*document                            `json:"documents,omitempty"`
 	Stores    *keeperapi.Stores                               `json:"stores,omitempty"`
+
+	TokenHistory []tokenRevision `json:"token_history,omitempty"`
 }
 
 // Snapshot returns the whole state of now, yet to be encoded: that takes 45 ms
@@ -59,7 +61,8 @@ func (s *State) image() (*image, error) {
 	i := &image{Format: s.version, Revision: s.revision, Values: s.values, Limits: s.limits, Placed: s.placement,
 		Schemas: make(map[string]keeperapi.Schema, len(s.schemas)), Nodes: maps.Clone(s.nodes), Scopes: s.copyScopes(),
 		History: make(map[string]*history, len(s.history)), Freezes: maps.Clone(s.freezes), Tokens: maps.Clone(s.tokens),
-		Audit: slices.Clone(s.audit), Answers: slices.Clone(s.answers), Trust: s.trust, Documents: s.documents, Stores: s.stores}
+		Audit: slices.Clone(s.audit), Answers: slices.Clone(s.answers), Trust: s.trust, Documents: s.documents, Stores: s.stores,
+		TokenHistory: slices.Clone(s.tokenHistory)}
 	for hash, sc := range s.schemas {
 		i.Schemas[hash] = sc.decls
 	}
@@ -145,7 +148,7 @@ func (s *State) take(i *image) error {
 	for _, t := range s.tokens {
 		s.hashes[t.Hash] = t
 	}
-	s.placement = i.Placed
+	s.placement, s.tokenHistory = i.Placed, i.TokenHistory
 	s.audit, s.trust = i.Audit, i.Trust
 	for id, d := range i.Documents {
 		if d == nil || d.ID != id {

@@ -44,6 +44,8 @@ type content struct {
 	opened uint64                      // not in the snapshot: revision of the last that changed which tokens hold, or a later one
 	audit  []keeperapi.Audit
 
+	tokenHistory []tokenRevision // oldest first
+
 	trust *Trust // nil until a command has needed it
 
 	documents map[string]*document // by ID; replaced as a whole

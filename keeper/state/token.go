@@ -44,6 +44,13 @@ func (s *State) HasToken(name string) bool {
 	return s.tokens[name] != nil
 }
 
+// TokenAllows reports whether a token with this name exists, and still has a role.
+func (s *State) TokenAllows(name string, need keeperapi.Role) bool {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	return s.tokens[name] != nil && s.tokens[name].Role.Allows(need)
+}
+
 // TokenHash returns the hash of the token with a name, or "".
 func (s *State) TokenHash(name string) string {
 	s.mu.RLock()
@@ -51,7 +58,8 @@ func (s *State) TokenHash(name string) string {
 	return cmp.Or(s.tokens[name], &keeperapi.Token{}).Hash
 }
 
-func (s *State) judgeNewToken(c *command, b *keeperapi.TokenSet) *keeperapi.Error {
+// judgeRights checks all of a token but its secret.
+func judgeRights(c *command, b *keeperapi.TokenSet) *keeperapi.Error {
 	if !named(b.Name, 128) {
 		return refuse(keeperapi.CodeMalformed, "%q is not a valid token name: use 1 to 128 letters, digits and _.:/@-", shortened(b.Name))
 	}
@@ -61,11 +69,23 @@ func (s *State) judgeNewToken(c *command, b *keeperapi.TokenSet) *keeperapi.Erro
 	if err := b.Rights.Check(b.Role); err != nil {
 		return refuse(keeperapi.CodeMalformed, "%s", err)
 	}
+	if b.Expires < 0 || b.Expires > keeperapi.TimeMax || b.Expires != 0 && b.Expires <= c.At {
+		return refuse(keeperapi.CodeMalformed, "the expiry time is in the past: specify a later time")
+	}
+	return nil
+}
+
+func (s *State) judgeNewToken(c *command, b *keeperapi.TokenSet) *keeperapi.Error {
+	if no := judgeRights(c, b); no != nil {
+		return no
+	}
 	if !isHash(b.Hash) {
 		return refuse(keeperapi.CodeMalformed, "the token has no valid SHA-256 hash: send the hash as 64 hexadecimal digits, not the token's secret")
 	}
-	if b.Expires < 0 || b.Expires > keeperapi.TimeMax || b.Expires != 0 && b.Expires <= c.At {
-		return refuse(keeperapi.CodeMalformed, "the expiry time is in the past: specify a later time")
+	for _, r := range s.running {
+		if slices.ContainsFunc(r.Tokens, func(other keeperapi.TokenSet) bool { return other.Name == b.Name || other.Hash == b.Hash }) {
+			return refuse(keeperapi.CodeRollout, "rollout %s changes the token %s: wait for it, or pushctl knob rollout abort %[1]s", r.ID, b.Name)
+		}
 	}
 	if s.tokens[b.Name] != nil || s.hashes[b.Hash] != nil {
 		return refuse(keeperapi.CodeExists, "a token with that name or secret already exists: remove it first, or create another")

@@ -3,6 +3,7 @@ package state
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
@@ -19,7 +20,15 @@ func (s *State) judgeTxn(c *command, b *keeperapi.Txn) (commit, *keeperapi.Error
 	if no := s.judgeFrame(c, b.ForMS, b.Guard, b.NowAll); no != nil {
 		return nil, no
 	}
-	if no := s.judgeChanges(c, b.Changes, b.IfRev, b.NowAll); no != nil {
+	if len(b.Changes) > 0 || len(b.Tokens) == 0 {
+		if no := s.judgeChanges(c, b.Changes, b.IfRev, b.NowAll); no != nil {
+			return nil, no
+		}
+	}
+	if b.ForMS > 0 && (len(b.Tokens) > 0 || slices.ContainsFunc(b.Changes, isLasting)) {
+		return nil, refuse(keeperapi.CodeMalformed, "tokens and lasting values cannot be changed temporarily: omit the duration")
+	}
+	if no := s.judgeTokens(c, b.Tokens); no != nil {
 		return nil, no
 	}
 	added := 0
@@ -56,23 +65,24 @@ func (s *State) commitTxn(t *turn, b *keeperapi.Txn) (r keeperapi.Result) {
 	}
 	for _, a := range b.Changes {
 		p := place{a.Scope, a.Knob}
-		old := s.at(p)
-		if a.Unset {
-			if old != nil {
-				s.change(t, keeperapi.KindUnset, p, nil)
-				r.Changed++
-			}
-			continue
-		}
 		v := keeperapi.Value{Value: a.Value, Revision: t.revision, Who: t.Who, At: t.At, Why: t.Why, From: t.From, Guard: b.Guard}
 		if b.ForMS > 0 {
 			v.Deadline = t.At + keeperapi.Time(b.ForMS)
 		}
-		if text(old) != a.Value || old == nil {
+		old, kind := s.at(p), keeperapi.KindSet
+		next := assigned(old, a, v)
+		if next == nil {
+			kind = keeperapi.KindUnset
+		}
+		if old == nil && next == nil {
+			continue
+		}
+		if old == nil || next == nil || old.Value != next.Value || a.Lasting && !same(old, next) {
 			r.Changed++
 		}
-		s.change(t, keeperapi.KindSet, p, above(old, v))
+		s.change(t, kind, p, next)
 	}
+	s.changeTokens(t, b.Tokens)
 	return r
 }
 
@@ -181,6 +191,10 @@ func describe(b *keeperapi.Txn) string {
 			fmt.Fprintf(&w, "set %s=%s on %s", a.Knob, shortened(a.Value), a.Scope)
 		}
 	}
+	if len(b.Tokens) > 0 && len(b.Changes) > 0 {
+		w.WriteString(", ")
+	}
+	w.WriteString(describeTokens(b.Tokens))
 	if b.ForMS > 0 {
 		fmt.Fprintf(&w, " for %d ms", b.ForMS)
 	}

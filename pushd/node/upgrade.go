@@ -136,7 +136,7 @@ func (n *Node) closeState(ctx context.Context) {
 	n.assessor.Close()
 	n.journal.Timeline.Close()
 	n.member.Close()
-	n.keepers.Close(ctx)
+	n.keepers.HandOver(ctx)
 }
 
 func (n *Node) stopAfterUpgrade(ctx context.Context) error {

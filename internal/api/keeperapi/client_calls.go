@@ -65,6 +65,11 @@ func (c *Client) Txn(ctx context.Context, r TxnRequest) (*Answer, error) {
 	return c.answer(ctx, http.MethodPost, "/v1/txn", r, r.Ask)
 }
 
+// Undo reverts the changes of one revision.
+func (c *Client) Undo(ctx context.Context, r UndoRequest) (*Answer, error) {
+	return c.answer(ctx, http.MethodPost, "/v1/undo", r, r.Ask)
+}
+
 // Rollback makes values what they were.
 func (c *Client) Rollback(ctx context.Context, r RollbackRequest) (*Answer, error) {
 	return c.answer(ctx, http.MethodPost, "/v1/rollback", r, r.Ask)

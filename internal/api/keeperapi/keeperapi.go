@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/config/knob"
 )
 
 // Time is milliseconds since 1970 UTC; 0 means none. A plain number has one
@@ -122,6 +124,17 @@ type Decl struct {
 	Values  []string `json:"values,omitempty"` // of bool and enum
 	Risk    string   `json:"risk,omitempty"`   // low, medium, high
 	Acts    string   `json:"acts,omitempty"`   // live, new connections, restart
+}
+
+// DeclOf returns the declaration of a knob whose default is its present value.
+func DeclOf(s knob.State) Decl {
+	return Decl{Name: s.Name, Type: s.Type, Unit: s.Unit, Help: s.Help,
+		Default: s.Value, Min: s.Min, Max: s.Max, Values: s.Values, Risk: s.Risk.String(), Acts: s.Acts.String()}
+}
+
+// Canonical returns a value in the form that nodes print and keepers store.
+func (d *Decl) Canonical(text string) (string, error) {
+	return knob.Canonical(knob.State{Name: d.Name, Type: d.Type, Unit: d.Unit, Default: d.Default, Min: d.Min, Max: d.Max, Values: d.Values}, text)
 }
 
 // List tells whether the knob takes several items, which only nodes can judge. It is

@@ -17,6 +17,13 @@ type RollbackRequest struct {
 	Ask
 }
 
+// UndoRequest is the body of POST /v1/undo. It reverts what one revision, or the rollout that began there, has changed.
+type UndoRequest struct {
+	Revision uint64  `json:"revision"`
+	IfRev    *uint64 `json:"if_rev,omitempty"` // see Txn; by default, no knob may have changed again
+	Ask
+}
+
 // FreezeRequest is the body of POST /v1/freeze.
 type FreezeRequest struct {
 	FreezeSet
@@ -90,6 +97,8 @@ type Answer struct {
 	Checked *Preflight `json:"checked,omitempty"`
 	// Applied says how far nodes had come when the wait was over.
 	Applied *Applied `json:"applied,omitempty"`
+	// TokenChanges are the API tokens that a transaction changes, without their hashes.
+	TokenChanges []TokenSet `json:"token_changes,omitempty"`
 	// Tokens is set for a restore.
 	Tokens *RestoredTokens `json:"tokens,omitempty"`
 	// SkippedItems are the configuration items that a restore left unchanged, because a node refused the backup's version.

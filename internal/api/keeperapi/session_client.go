@@ -89,6 +89,10 @@ func (s *Session) Say(f NodeFrame) {
 	}
 }
 
+// ErrHandedOver, as the cause of the end of Run's context, says that another process continues as the same node. The
+// session then ends without a goodbye, so the node stays in the fleet and in its rollouts.
+var ErrHandedOver = errors.New("another process has taken over")
+
 // Run keeps the session until ctx is done, then says goodbye and returns nil.
 // The error is that of a client without addresses.
 func (s *Session) Run(ctx context.Context) error {

@@ -245,7 +245,7 @@ func (s *Session) talk(ctx context.Context, l *link) (heard time.Time, err error
 		}
 		select {
 		case <-ctx.Done():
-			if t.beat > 0 && t.flush() == nil {
+			if t.beat > 0 && t.flush() == nil && !errors.Is(context.Cause(ctx), ErrHandedOver) {
 				l.leave(ended, frames)
 			}
 			return t.heard, ctx.Err()

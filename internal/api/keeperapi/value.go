@@ -25,6 +25,14 @@ type Value struct {
 	Under *Value `json:"under,omitempty"`
 }
 
+// Lasting returns the value that remains when all temporary values have ended, or nil. v may be nil.
+func (v *Value) Lasting() *Value {
+	for v != nil && v.Deadline != 0 {
+		v = v.Before
+	}
+	return v
+}
+
 // Held is what one node must hold for one knob.
 type Held struct {
 	Value    string `json:"value"`
@@ -128,6 +136,8 @@ type Txn struct {
 	// NowAll breaks the glass: a freeze does not hold, rollouts of these
 	// knobs are aborted. It needs a reason.
 	NowAll bool `json:"now_all,omitempty"`
+	// Tokens change in the same revision. An entry without a hash changes the rights of a token, and keeps its secret.
+	Tokens []TokenSet `json:"tokens,omitempty"`
 }
 
 // Assign sets or unsets one knob in one scope.
@@ -136,7 +146,10 @@ type Assign struct {
 	Scope Scope  `json:"scope"`
 	Value string `json:"value,omitempty"`
 	Unset bool   `json:"unset,omitempty"`
-	List  bool   `json:"-"` // see Decl.List; the leader finds it out
+	// Lasting changes the value that the scope keeps, whether or not a node uses it now. Temporary values stay above
+	// it, and the node or application need not exist yet.
+	Lasting bool `json:"lasting,omitempty"`
+	List    bool `json:"-"` // see Decl.List; the leader finds it out
 }
 
 // Rollback makes every value what it was at a revision, by a new revision.
@@ -170,7 +183,7 @@ type Freeze struct {
 // at once. Steps are counts ("1"), shares ("5%") and last "all"; a share is
 // rounded down, but never to nobody.
 type RolloutStart struct {
-	Changes []Assign `json:"changes"` // one scope, no unset
+	Changes []Assign `json:"changes"`
 	Steps   []string `json:"steps"`
 	SoakMS  int64    `json:"soak_ms"` // between steps and after the last
 	Guard   string   `json:"guard,omitempty"`
@@ -178,6 +191,13 @@ type RolloutStart struct {
 	IfRev   *uint64  `json:"if_rev,omitempty"`
 	// Intended keeps the rollout running although it hurts users.
 	Intended bool `json:"intended,omitempty"`
+	// Tokens change when the rollout is done; see Txn.
+	Tokens []TokenSet `json:"tokens,omitempty"`
+}
+
+// Compound reports whether the rollout does more than set knobs in one scope.
+func (r *RolloutStart) Compound() bool {
+	return len(r.Tokens) > 0 || slices.ContainsFunc(r.Changes, func(a Assign) bool { return a.Unset || a.Lasting || a.Scope != r.Changes[0].Scope })
 }
 
 // RolloutMove advances a rollout or ends it.
@@ -229,6 +249,10 @@ type Rollout struct {
 	EndWhy   string            `json:"end_why,omitempty"`
 	EndedAt  Time              `json:"ended_ms,omitempty"`
 	Intended bool              `json:"intended,omitempty"` // see RolloutStart
+
+	// A compound rollout has the scope Fleet, and Values has only the first change of each knob.
+	Changes []Assign   `json:"changes,omitempty"`
+	Tokens  []TokenSet `json:"tokens,omitempty"`
 }
 
 // WhyUntried begins the EndWhy of a rollout that the keepers abort because its nodes have left or have no users.

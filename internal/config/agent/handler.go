@@ -142,8 +142,7 @@ func ownOf(states []knob.State) own {
 	o := own{base: map[string]knob.State{}, atStart: map[string]string{}}
 	for _, s := range states {
 		o.base[s.Name] = s
-		o.schema = append(o.schema, keeperapi.Decl{Name: s.Name, Type: s.Type, Unit: s.Unit, Help: s.Help,
-			Default: s.Value, Min: s.Min, Max: s.Max, Values: s.Values, Risk: s.Risk.String(), Acts: s.Acts.String()})
+		o.schema = append(o.schema, keeperapi.DeclOf(s))
 	}
 	o.hash = o.schema.Hash()
 	return o

@@ -43,7 +43,7 @@ type Session struct {
 	peers     *follow.Peers  // nil on a node that stands alone
 	embedded  *follow.Inside // nil with separate keepers
 	log       *slog.Logger
-	stop      context.CancelFunc // nil before Start
+	stop      context.CancelCauseFunc // nil before Start
 	running   sync.WaitGroup
 }
 
@@ -167,7 +167,7 @@ func (s *Session) Metrics() func(*prom.Page) {
 
 // Start follows the keepers until Close.
 func (s *Session) Start() {
-	ctx, cancel := context.WithCancel(context.Background())
+	ctx, cancel := context.WithCancelCause(context.Background())
 	s.stop = cancel
 	if s.Renewer != nil {
 		s.running.Go(func() { s.Renewer.Run(ctx) })
@@ -176,12 +176,12 @@ func (s *Session) Start() {
 		s.running.Go(func() { s.Follower.Run(ctx) })
 	}
 	if s.Follower != nil && s.host != "" {
-		s.running.Go(func() { s.stopIfCopy(ctx, cancel) })
+		s.running.Go(func() { s.stopIfCopy(ctx) })
 	}
 }
 
 // stopIfCopy ends the requests to the keepers once they have refused this machine as a copy. The marker then ends the process.
-func (s *Session) stopIfCopy(ctx context.Context, stop func()) {
+func (s *Session) stopIfCopy(ctx context.Context) {
 	for {
 		select {
 		case <-ctx.Done():
@@ -189,7 +189,7 @@ func (s *Session) stopIfCopy(ctx context.Context, stop func()) {
 		case <-pulse.After(time.Second):
 		}
 		if why := s.Follower.Session().NameTaken; identity.IsCopyRefusal(why) {
-			stop()
+			s.stop(nil)
 			s.log.Error("the keepers have refused this node permanently", "why", why)
 			if err := s.host.MarkCopy(); err != nil {
 				s.log.Error("cannot record that this machine is a copy; stop it", "err", err)
@@ -200,9 +200,14 @@ func (s *Session) stopIfCopy(ctx context.Context, stop func()) {
 }
 
 // Close ends the session, and closes the embedded keeper.
-func (s *Session) Close(ctx context.Context) {
+func (s *Session) Close(ctx context.Context) { s.end(ctx, nil) }
+
+// HandOver is Close in a live upgrade, after which the keepers still count the node as running.
+func (s *Session) HandOver(ctx context.Context) { s.end(ctx, keeperapi.ErrHandedOver) }
+
+func (s *Session) end(ctx context.Context, cause error) {
 	if s.stop != nil {
-		s.stop()
+		s.stop(cause)
 		s.running.Wait()
 	}
 	if s.embedded == nil {

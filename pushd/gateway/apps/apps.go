@@ -6,7 +6,6 @@ package apps
 import (
 	"fmt"
 	"math"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -14,6 +13,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/config/configitem"
 	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/internal/metrics/decay"
 )
@@ -50,13 +50,11 @@ type App struct {
 	counted uint64
 }
 
-var nameForm = regexp.MustCompile(`^[a-z][a-z0-9_]{0,31}$`)
-
 // Check says what is wrong with the names of applications.
 func Check(names []string) error {
 	for i, name := range names {
 		switch {
-		case !nameForm.MatchString(name):
+		case !configitem.IsAppName(name):
 			return fmt.Errorf("%.40q is not a valid application name: use up to 32 characters (lower-case letters, digits or underscores), starting with a letter", name)
 		case slices.Contains(names[:i], name):
 			return fmt.Errorf("%s is given twice: remove one", name)
@@ -126,15 +124,8 @@ func find(all []*App, name string) *App {
 }
 
 func declare(r *knob.Registry, name string, id uint8) *App {
-	spec := func(last, unit, help string) knob.Spec {
-		return knob.Spec{Name: "app." + name + "." + last, Unit: unit, Risk: knob.Medium, Help: help + " A value of 0 means no separate limit."}
-	}
-	return &App{Name: name, ID: id,
-		ConnsMax:   r.Int(spec("conns_max", "connections", `Maximum number of connections of the application on one node. Further connections are refused with HTTP status 429 and the reason "app_full".`), 0, 0, 1<<24),
-		QueueBytes: r.Bytes(spec("queue_bytes_max", "", `Maximum number of bytes queued for one of the application's connections. This limit applies only if it is lower than "queue.bytes_max".`), 0, 0, 1<<30),
-		Publish:    Pace{Max: r.Int(spec("publish_rate_max", "messages/s", `Maximum number of messages per second that a node accepts for the application's users and groups. A burst of the same size is allowed. Further messages are refused with HTTP status 429 and the code "app_rate".`), 0, 0, 100_000_000)},
-		Up:         Pace{Max: r.Int(spec("up_rate_max", "messages/s", `Maximum number of messages per second that all of the application's clients together may send to one node. Further messages are refused with the error "busy".`), 0, 0, 100_000_000)},
-	}
+	k := configitem.NewAppKnobs(r, name)
+	return &App{Name: name, ID: id, ConnsMax: k.Conns, QueueBytes: k.QueueBytes, Publish: Pace{Max: k.PublishRate}, Up: Pace{Max: k.UpRate}}
 }
 
 // Of is the application that owns a user or a group; nil for none.
