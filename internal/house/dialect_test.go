@@ -14,7 +14,7 @@ import (
 // Pusher protocol. The rest of the programs knows only protocol.Dialect.
 func TestPusherStaysInItsPackages(t *testing.T) {
 	own := []string{"pushd/gateway/protocol/pusher", "pushd/api/pusher"}
-	wiring := []string{"pushd/control/config", "pushd/control/distributed", "internal/config/configitem", "pushd/node", "pushd/gateway/protocol/builtin"}
+	wiring := []string{"internal/config/nodeconfig", "pushd/control/config", "pushd/control/distributed", "internal/config/configitem", "pushd/node", "pushd/gateway/protocol/builtin"}
 	root, mentions := findRoot(t), 0
 	for _, tree := range []string{"pushd", "keeper", "pushctl", "internal", "client"} {
 		err := fs.WalkDir(os.DirFS(root), tree, func(path string, _ fs.DirEntry, err error) error {

@@ -5,8 +5,6 @@ package config
 import (
 	"cmp"
 	"errors"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -56,20 +54,9 @@ type APITLS struct{ Cert, Key string }
 // Default returns the configuration without file, environment and flags: a
 // keeper that is alone on this machine.
 func Default(getenv func(string) string) Config {
-	t := store.DefaultTiming()
-	return Config{
-		ID:        settings.HostName("keeper"),
-		StateDir:  settings.StateDir(getenv, os.Geteuid(), "keeper"),
-		Socket:    filepath.Join(settings.RuntimeDir(getenv, os.Geteuid(), "keeper"), "keeper.sock"),
-		API:       []string{"127.0.0.1:7410"},
-		Raft:      "127.0.0.1:7411",
-		Heartbeat: t.Heartbeat,
-		Election:  t.Election,
-		Join:      []string{},
-		LogLevel:  "info",
-		LogFormat: "text",
-		Sources:   settings.Sources{},
-	}
+	c := settings.Defaults(keys(), getenv)
+	c.Sources = settings.Sources{}
+	return c
 }
 
 // Expect is how many members found the cluster: one when nobody was said
@@ -99,75 +86,67 @@ func (c *Config) Store() store.Config {
 
 type key = settings.Key[Config]
 
-// The groups, in the order of the help.
-const (
-	groupSelf    = "This keeper"
-	groupAPI     = "For nodes and pushctl"
-	groupMembers = "Between keepers"
-	groupCluster = "The cluster"
-)
-
 func keys() []key {
 	return slices.Concat(selfKeys(), apiKeys(), memberKeys(), clusterKeys(),
 		settings.LogKeys(func(c *Config) *string { return &c.LogLevel }, func(c *Config) *string { return &c.LogFormat }))
 }
 
 func selfKeys() []key {
-	return []key{
-		{Name: "id", Flag: "id", Group: groupSelf, Arg: "NAME", Help: "name of this member; stays the same when its address changes", Sample: "k1",
+	return settings.Group("This keeper", []key{
+		{Name: "id", Local: settings.NamedAfterHost("keeper"), Arg: "NAME", Help: "name of this member; stays the same when its address changes", Sample: "k1",
 			Value: settings.Text(func(c *Config) *string { return &c.ID })},
-		{Name: "state_dir", Flag: "state-dir", Group: groupSelf, Arg: "DIR", Help: "directory for the log and snapshots; one per keeper",
+		{Name: "state_dir", Local: settings.InStateDir("keeper"), Arg: "DIR", Help: "directory for the log and snapshots; one per keeper",
 			Value: settings.Text(func(c *Config) *string { return &c.StateDir })},
-		{Name: "socket", Flag: "socket", Group: groupSelf, Arg: "PATH", Help: "unix socket for pushctl, protected by file permissions; an empty path disables the socket",
+		{Name: "socket", Local: settings.InRuntimeDir("keeper", "keeper.sock"), Arg: "PATH", Help: "unix socket for pushctl, protected by file permissions; an empty path disables the socket",
 			Value: settings.Text(func(c *Config) *string { return &c.Socket })},
-		{Name: "identity_dir", Flag: "identity-dir", Group: groupSelf, Arg: "DIR", Help: `directory created by "pushctl init" or "pushctl join". The keeper maintains its current certificate and CA file there`,
+		{Name: "identity_dir", Arg: "DIR", Help: `directory created by "pushctl init" or "pushctl join". The keeper maintains its current certificate and CA file there`,
 			Value: settings.Text(func(c *Config) *string { return &c.IdentityDir })},
-	}
+	})
 }
 
 func apiKeys() []key {
-	return []key{
-		{Name: "api.listen", Flag: "api", Group: groupAPI, Arg: "IP:PORT", Help: `address on which to serve the API; repeatable. ":7410" listens on all interfaces, which requires TLS`,
+	return settings.Group("For nodes and pushctl", []key{
+		{Name: "api.listen", Default: "127.0.0.1:7410", Flag: "api", Arg: "IP:PORT", Help: `address on which to serve the API; repeatable. ":7410" listens on all interfaces, which requires TLS`,
 			Value: settings.Addrs(func(c *Config) *[]string { return &c.API })},
-		{Name: "api.advertise", Flag: "api-advertise", Group: groupAPI, Arg: "HOST:PORT", Help: "address that nodes use, if different from the first --api",
+		{Name: "api.advertise", Arg: "HOST:PORT", Help: "address that nodes use, if different from the first --api",
 			Value: settings.Host(func(c *Config) *string { return &c.APIAdvertise })},
-		{Name: "api.tls_cert", Flag: "api-tls-cert", Group: groupAPI, Arg: "FILE", Help: "PEM certificate of the API, reloaded when it changes",
+		{Name: "api.tls_cert", Arg: "FILE", Help: "PEM certificate of the API, reloaded when it changes",
 			Value: settings.Text(func(c *Config) *string { return &c.APITLS.Cert })},
-		{Name: "api.tls_key", Flag: "api-tls-key", Group: groupAPI, Arg: "FILE", Help: "PEM private key of that certificate",
+		{Name: "api.tls_key", Arg: "FILE", Help: "PEM private key of that certificate",
 			Value: settings.Text(func(c *Config) *string { return &c.APITLS.Key })},
-	}
+	})
 }
 
 func memberKeys() []key {
-	return []key{
-		{Name: "raft.listen", Flag: "raft", Group: groupMembers, Arg: "IP:PORT", Help: "address for the other keepers",
+	return settings.Group("Between keepers", []key{
+		{Name: "raft.listen", Default: "127.0.0.1:7411", Flag: "raft", Arg: "IP:PORT", Help: "address for the other keepers",
 			Value: settings.Addr(func(c *Config) *string { return &c.Raft })},
-		{Name: "raft.advertise", Flag: "raft-advertise", Group: groupMembers, Arg: "HOST:PORT", Help: "address that other keepers use, if different from --raft",
+		{Name: "raft.advertise", Arg: "HOST:PORT", Help: "address that other keepers use, if different from --raft",
 			Value: settings.Host(func(c *Config) *string { return &c.RaftAdvertise })},
-		{Name: "raft.tls_ca", Flag: "raft-tls-ca", Group: groupMembers, Arg: "FILE", Help: "PEM CA certificates; every certificate that they sign is accepted as a keeper",
+		{Name: "raft.tls_ca", Arg: "FILE", Help: "PEM CA certificates; every certificate that they sign is accepted as a keeper",
 			Value: settings.Text(func(c *Config) *string { return &c.RaftTLS.CA })},
-		{Name: "raft.tls_cert", Flag: "raft-tls-cert", Group: groupMembers, Arg: "FILE", Help: "PEM certificate for server and client use, reloaded when it changes",
+		{Name: "raft.tls_cert", Arg: "FILE", Help: "PEM certificate for server and client use, reloaded when it changes",
 			Value: settings.Text(func(c *Config) *string { return &c.RaftTLS.Cert })},
-		{Name: "raft.tls_key", Flag: "raft-tls-key", Group: groupMembers, Arg: "FILE", Help: "PEM private key of that certificate",
+		{Name: "raft.tls_key", Arg: "FILE", Help: "PEM private key of that certificate",
 			Value: settings.Text(func(c *Config) *string { return &c.RaftTLS.Key })},
-		{Name: "raft.tls_name", Flag: "raft-tls-name", Group: groupMembers, Arg: "NAME", Help: "DNS name that every keeper's certificate must contain",
+		{Name: "raft.tls_name", Arg: "NAME", Help: "DNS name that every keeper's certificate must contain",
 			Value: settings.Text(func(c *Config) *string { return &c.RaftTLS.Name })},
-		{Name: "raft.heartbeat", Flag: "raft-heartbeat", Group: groupMembers, Arg: "DURATION", Help: "how long a follower waits for the leader before it starts an election; use more than 10 times the round-trip time between keepers",
+		{Name: "raft.heartbeat", Default: store.DefaultTiming().Heartbeat.String(), Arg: "DURATION", Help: "how long a follower waits for the leader before it starts an election; use more than 10 times the round-trip time between keepers",
 			Value: settings.Duration(func(c *Config) *time.Duration { return &c.Heartbeat })},
-		{Name: "raft.election", Flag: "raft-election", Group: groupMembers, Arg: "DURATION", Help: "how long a candidate waits for votes; at least --raft-heartbeat",
+		{Name: "raft.election", Default: store.DefaultTiming().Election.String(), Arg: "DURATION", Help: "how long a candidate waits for votes; at least --raft-heartbeat",
 			Value: settings.Duration(func(c *Config) *time.Duration { return &c.Election })},
-	}
+	})
 }
 
 func clusterKeys() []key {
-	return []key{
-		{Name: "bootstrap_expect", Flag: "bootstrap-expect", Group: groupCluster, Arg: "N", Help: "number of keepers that form a new cluster. All of them must have the same --join list. This flag is used only on the first start",
+	return settings.Group("The cluster", []key{
+		{Name: "bootstrap_expect", Arg: "N", Help: "number of keepers that form a new cluster. All of them must have the same --join list. This flag is used only on the first start",
 			Value: settings.Int(func(c *Config) *int { return &c.BootstrapExpect })},
-		{Name: "join", Flag: "join", Group: groupCluster, Arg: "HOST:PORT", Help: "the --raft address of a keeper to join; repeatable. This keeper keeps trying until it is admitted to the cluster",
+		{Name: "join", Arg: "HOST:PORT", Help: "the --raft address of a keeper to join; repeatable. This keeper keeps trying until it is admitted to the cluster",
 			Value: settings.Hosts(func(c *Config) *[]string { return &c.Join })},
-		{Name: "elastic", Flag: "elastic", Group: groupCluster, Help: "use this flag if an orchestrator gives all keepers the same flags. A keeper that is not listed in --join then joins the cluster of the listed keepers. A keeper that was removed but is still running asks to rejoin",
+		{Name: "elastic", Help: "use this flag if an orchestrator gives all keepers the same flags. A keeper that is not listed in --join then joins the cluster of the listed keepers. A keeper that was removed but is still running asks to rejoin",
 			Value: settings.Toggle(func(c *Config) *bool { return &c.Elastic })},
-	}
+	})
 }
 
 // Command does what the arguments (without the program's name) ask for, except
@@ -210,14 +189,14 @@ func RecoverCommand(args []string, w settings.World) (r Recovery, ok bool, exit 
 // recoverProgram knows the keys of a keeper too, so that it finds the state
 // where the keeper does; it shows those that matter.
 func recoverProgram() *settings.Program[Recovery] {
-	own := []settings.Key[Recovery]{
-		{Name: "peer", Flag: "peer", Group: "Recovery", Arg: "ID=HOST:PORT", FlagOnly: true, Help: "a surviving keeper, including this keeper; repeatable",
+	own := settings.Group("Recovery", []settings.Key[Recovery]{
+		{Name: "peer", Arg: "ID=HOST:PORT", FlagOnly: true, Help: "a surviving keeper, including this keeper; repeatable",
 			Value: settings.List(func(r *Recovery) *[]string { return &r.Peers })},
-		{Name: "dry_run", Flag: "dry-run", Group: "Recovery", FlagOnly: true, Help: "show what would be done, and change nothing",
+		{Name: "dry_run", FlagOnly: true, Help: "show what would be done, and change nothing",
 			Value: settings.Toggle(func(r *Recovery) *bool { return &r.DryRun })},
-		{Name: "output", Flag: "o", Group: "Recovery", Arg: "table|json", FlagOnly: true, Help: "output format",
+		{Name: "output", Flag: "o", Arg: "table|json", FlagOnly: true, Help: "output format",
 			Value: settings.Choice(func(r *Recovery) *string { return &r.Output }, "table", "json")},
-	}
+	})
 	return &settings.Program[Recovery]{
 		Name: "keeper", Verb: "recover", Usage: "keeper recover --peer ID=HOST:PORT [--dry-run]", Head: recoverHead, Tail: recoverTail, File: FileDefault,
 		Default: func(getenv func(string) string) Recovery { return Recovery{Config: Default(getenv), Output: "table"} },
@@ -276,6 +255,7 @@ usage: keeper [flags]               serve until SIGTERM or ctrl-C
        keeper check-config [flags]  validate and print the configuration
        keeper recover [flags]       recover after losing most keepers
        keeper sample-config [env]   print a sample file or environment
+       keeper sample-config schema  print the file's JSON Schema
        keeper version
 `
 

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/config/configitem"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 )
 
 // inherit adds the settings of another host to a new pushd.toml, unless the fleet's settings override them.
@@ -36,7 +37,7 @@ func shareSettings(values, local configitem.Values) {
 		a, err := netip.ParseAddrPort(address)
 		return err == nil && a.Addr().IsGlobalUnicast()
 	}
-	for _, key := range configitem.SettingKeys() {
+	for _, key := range nodeconfig.LiveKeys() {
 		if values[key] == nil && local[key] != nil && !slices.ContainsFunc(local.List(key), ownAddress) {
 			values[key] = local[key]
 		}

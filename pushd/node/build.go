@@ -6,6 +6,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/internal/config/knob"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/diagnosis/health"
 	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
 	"github.com/pushfleet/pushfleet/pushd/api"
@@ -126,7 +127,7 @@ func (n *Node) buildGateway() error {
 	n.shared = conn.NewShared(conn.Core{Epoch: n.epoch, Clock: clock, Router: routes, Messages: messages, Apps: n.knobs.queue.Apps,
 		Knobs: n.knobs.session, QueueKnobs: n.knobs.queue, RouterKnobs: n.knobs.router})
 	n.shared.Networks.Proxies = n.cfg.ProxyTrusted
-	n.shared.Logins = conn.Logins{TokenCookie: n.cfg.JWT.Cookie, AllowOrigins: n.cfg.CORSOrigins, Shadow: n.cfg.Shadow, DirectOnly: n.cfg.Auth == config.AuthNone}
+	n.shared.Logins = conn.Logins{TokenCookie: n.cfg.JWT.Cookie, AllowOrigins: n.cfg.CORSOrigins, Shadow: n.cfg.Shadow, DirectOnly: n.cfg.Auth == nodeconfig.AuthNone}
 	n.shared.Uplink = conn.Uplink{Available: n.events.Any, Send: n.events.Uplink()}
 	n.shared.Meters = conn.Meters{Closed: stats.NewClosed(int(n.knobs.closed.Get())), Tracer: trace.New(), History: past, Traffic: traffic.New(),
 		Tap: n.newTap(clock)}
@@ -140,14 +141,14 @@ func (n *Node) buildGateway() error {
 		n.shared.Access.HasKey = n.tokens.HasKey
 		n.tokens.LifetimeMax = n.knobs.router.Revocations.LifetimeMax.Get
 		n.tokens.KeysRemoved = n.keysRemoved
-	case n.cfg.Auth == config.AuthCert:
+	case n.cfg.Auth == nodeconfig.AuthCert:
 		n.shared.Access.Verifier = n.grants.Verifier(auth.Certificates{})
-	case n.cfg.Auth == config.AuthPusher:
+	case n.cfg.Auth == nodeconfig.AuthPusher:
 		n.shared.Access.Verifier = n.grants.Verifier(auth.Nobody{})
 	case n.cfg.Shadow:
 		n.shared.Logins.MirroredTokens = auth.ForOpenShadow()
 	}
-	n.shared.Access.AuthenticatesNative = n.shared.Access.Verifier != nil && n.cfg.Auth != config.AuthPusher
+	n.shared.Access.AuthenticatesNative = n.shared.Access.Verifier != nil && n.cfg.Auth != nodeconfig.AuthPusher
 	n.tickets = tickets.New(func() []byte { return n.member.DeriveKey("session tickets") })
 	if !n.listeners.HasTLS() {
 		return nil

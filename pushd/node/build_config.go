@@ -8,6 +8,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/config/knob"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
 	"github.com/pushfleet/pushfleet/internal/text/textfile"
 	"github.com/pushfleet/pushfleet/keeper/member"
@@ -56,7 +57,7 @@ func (n *Node) useItems() {
 	if n.shared.TLS != nil {
 		items.Certificates.Use(n.shared.TLS.UseCertificates)
 	}
-	if n.shared.TLS != nil && n.cfg.Auth != config.AuthNone && n.cfg.Auth != config.AuthPusher {
+	if n.shared.TLS != nil && n.cfg.Auth != nodeconfig.AuthNone && n.cfg.Auth != nodeconfig.AuthPusher {
 		items.ClientCA.Use(func(text []byte) {
 			roots, _ := tlsfile.Roots("", text) // nil without a text
 			n.shared.TLS.UseClientCAs(roots)

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/system/build"
-	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/control/peers"
 	"github.com/pushfleet/pushfleet/pushd/control/tune"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
@@ -59,7 +59,7 @@ func (n *Node) buildChecker() {
 	domains := selfprobe.Domains{Token: n.testToken, Certificates: n.items.Certificates.Get,
 		Dialect: func() (login selfprobe.DialectLogin) {
 			if apps := n.items.Pusher.Get(); len(apps) > 0 {
-				login = selfprobe.DialectLogin{Path: "/app/" + apps[0].Key, Query: "protocol=7", Greeting: "pusher:connection_established", Only: n.cfg.Auth == config.AuthPusher}
+				login = selfprobe.DialectLogin{Path: "/app/" + apps[0].Key, Query: "protocol=7", Greeting: "pusher:connection_established", Only: n.cfg.Auth == nodeconfig.AuthPusher}
 			}
 			return login
 		},

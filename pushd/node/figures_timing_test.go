@@ -7,6 +7,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 )
 
@@ -28,9 +29,9 @@ func BenchmarkSample(b *testing.B) {
 
 func benchNode(b *testing.B) *Node {
 	cfg := config.Default(func(string) string { return "" })
-	cfg.Listen, cfg.Private, cfg.Loops, cfg.Auth = []string{"127.0.0.1:0"}, "127.0.0.1:0", 2, config.AuthNone
+	cfg.Listen, cfg.Private, cfg.Loops, cfg.Auth = []string{"127.0.0.1:0"}, "127.0.0.1:0", 2, nodeconfig.AuthNone
 	cfg.AdminSocket, cfg.StateDir = filepath.Join(b.TempDir(), "s"), b.TempDir()
-	cfg.Keeper.Addresses, cfg.Knobs = []string{config.KeeperOff}, map[string]string{"drain.window": "0s", "recorder.on": "off"}
+	cfg.Keeper.Addresses, cfg.Knobs = []string{nodeconfig.KeeperOff}, map[string]string{"drain.window": "0s", "recorder.on": "off"}
 	n, err := New(cfg, slog.New(slog.DiscardHandler))
 	if err != nil {
 		b.Fatal(err)

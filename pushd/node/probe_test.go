@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/system/daemon"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
@@ -40,7 +41,7 @@ func prepare(t *testing.T, edit func(*config.Config)) *probed {
 	cfg := config.Default(func(string) string { return "" })
 	cfg.Listen, cfg.Private, cfg.Loops = []string{"127.0.0.1:0"}, "127.0.0.1:0", 2
 	cfg.AdminSocket, cfg.StateDir = filepath.Join(dir, "s"), dir
-	cfg.Keeper.Addresses = []string{config.KeeperOff}
+	cfg.Keeper.Addresses = []string{nodeconfig.KeeperOff}
 	cfg.Knobs = map[string]string{"drain.window": "0s"}
 	if edit != nil {
 		edit(&cfg)
@@ -120,7 +121,7 @@ func TestSelfProbeNeedsNoKeyOfTheApplication(t *testing.T) {
 	if err := os.WriteFile(secret, []byte(strings.Repeat("k", 32)), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	p := startProbed(t, func(c *config.Config) { c.Auth, c.JWT.HS256SecretFile = config.AuthJWT, secret })
+	p := startProbed(t, func(c *config.Config) { c.Auth, c.JWT.HS256SecretFile = nodeconfig.AuthJWT, secret })
 	p.serves()
 	if _, err := p.shared.Access.Verifier.Verify("guessed", 0); err == nil {
 		t.Error("another token is let in")

@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 )
 
@@ -16,9 +17,9 @@ import (
 // up: the node must say which loop it was, and survive the answer.
 func TestALateLoopIsNamedAndHarmless(t *testing.T) {
 	cfg := config.Default(func(string) string { return "" })
-	cfg.Listen, cfg.Private, cfg.Loops, cfg.Auth = []string{"127.0.0.1:0"}, "127.0.0.1:0", 2, config.AuthNone
+	cfg.Listen, cfg.Private, cfg.Loops, cfg.Auth = []string{"127.0.0.1:0"}, "127.0.0.1:0", 2, nodeconfig.AuthNone
 	cfg.AdminSocket, cfg.StateDir = filepath.Join(t.TempDir(), "s"), t.TempDir()
-	cfg.Keeper.Addresses = []string{config.KeeperOff}
+	cfg.Keeper.Addresses = []string{nodeconfig.KeeperOff}
 	cfg.Knobs = map[string]string{"drain.window": "0s"}
 	n, err := New(cfg, slog.New(slog.DiscardHandler))
 	if err != nil {

@@ -23,12 +23,12 @@ import (
 	"github.com/gobwas/ws/wsutil"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/diagnosis/health"
 	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 	"github.com/pushfleet/pushfleet/internal/testsupport/tlstest"
-	"github.com/pushfleet/pushfleet/pushd/control/config"
 )
 
 // startTLS runs a node whose clients speak TLS, and returns what they trust.
@@ -414,7 +414,7 @@ func TestFleetSharesItsTicketKeys(t *testing.T) {
 func TestTLSClientCertificates(t *testing.T) {
 	ca := tlstest.New(t)
 	n, trust := startTLS(t, func(c *testnode.Config) {
-		c.Auth, c.TLS.ClientCA = config.AuthCert, ca.Issue(t.TempDir(), "x").CA
+		c.Auth, c.TLS.ClientCA = nodeconfig.AuthCert, ca.Issue(t.TempDir(), "x").CA
 	})
 	f := func(signer *tlstest.Authority, header string, want int) {
 		t.Helper()

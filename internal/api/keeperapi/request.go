@@ -97,14 +97,14 @@ type Answer struct {
 	Checked *Preflight `json:"checked,omitempty"`
 	// Applied says how far nodes had come when the wait was over.
 	Applied *Applied `json:"applied,omitempty"`
-	// TokenChanges are the API tokens that a transaction changes, without their hashes.
-	TokenChanges []TokenSet `json:"token_changes,omitempty"`
 	// Tokens is set for a restore.
 	Tokens *RestoredTokens `json:"tokens,omitempty"`
 	// SkippedItems are the configuration items that a restore left unchanged, because a node refused the backup's version.
 	SkippedItems []Refusal `json:"skipped_items,omitempty"`
 	// Warnings come from the keepers, and from the nodes that were asked before the commit.
 	Warnings []Warning `json:"warnings,omitempty"`
+	// TokenChanges are the API tokens that a transaction changes, without their hashes.
+	TokenChanges []TokenSet `json:"token_changes,omitempty"`
 }
 
 // Warning describes what a change does on some nodes that an operator may not expect, such as cutting off clients.

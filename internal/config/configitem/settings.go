@@ -8,15 +8,9 @@ import (
 
 	"github.com/BurntSushi/toml"
 
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/text/textlist"
 )
-
-// SettingKeys returns the keys of pushd.toml that the item Settings can have. None is a secret or names a file.
-func SettingKeys() []string {
-	return []string{"listen", "listen_tls", "listen_proxy", "listen_proxy_tls", "proxy_trusted", "api.on_client_port",
-		"cors.allow_origins", "presence.groups", "events.fleet",
-		"auth.jwt.audience", "auth.jwt.audiences", "auth.jwt.claims", "auth.jwt.cookie", "auth.jwt.issuer", "auth.jwt.leeway"}
-}
 
 // Values are the entries of a TOML document, by dotted key.
 type Values map[string]any
@@ -77,8 +71,8 @@ func describeSettings(content []byte) (lines []Line, err error) {
 		return nil, err
 	}
 	for _, key := range slices.Sorted(maps.Keys(values)) {
-		if !slices.Contains(SettingKeys(), key) {
-			return nil, fmt.Errorf("%.40q cannot be set for the whole fleet: use %s", key, strings.Join(SettingKeys(), ", "))
+		if !slices.Contains(nodeconfig.LiveKeys(), key) {
+			return nil, fmt.Errorf("%.40q cannot be set for the whole fleet: use %s", key, strings.Join(nodeconfig.LiveKeys(), ", "))
 		}
 		if !isSetting(values[key]) {
 			return nil, fmt.Errorf("%s has the wrong type: write a string, a list of strings, true or false", key)

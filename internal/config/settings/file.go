@@ -1,9 +1,6 @@
 package settings
 
 import (
-	"bufio"
-	"bytes"
-	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
@@ -50,33 +47,12 @@ func (l *loader[C]) file(path string, optional bool) {
 		l.problem("", fmt.Sprintf("the file has more than %d keys", keysMax), path)
 		return
 	}
-	lines := keyLines(data)
+	lines := tomltext.Lines(data)
 	for _, name := range slices.Sorted(maps.Keys(leaves)) {
-		v := leaves[name]
-		if number, ok := v.(float64); ok {
-			v = written(data, name, number)
-		}
-		l.leaf(name, v, fmt.Sprintf("%s:%d", path, lines[name]))
+		l.leaf(name, AsWritten(data, name, leaves[name]), fmt.Sprintf("%s:%d", path, lines[name]))
 	}
-	l.checkFileLists(leaves)
-}
-
-// checkFileLists checks the lists of a file as they were written. Quotes delimit an entry there, so its blanks
-// separate nothing: "/disk #2/cert.pem" is one path.
-func (l *loader[C]) checkFileLists(leaves map[string]any) {
 	for _, k := range l.Keys {
-		if !k.Value.isList() {
-			continue
-		}
-		texts, err := textsOf(leaves[k.Name])
-		if err != nil { // the key is absent, or leaf has reported the error
-			continue
-		}
-		err = textlist.Check(textlist.Join(texts))
-		if _, isString := leaves[k.Name].(string); isString {
-			err = textlist.CheckAtCommas(texts[0])
-		}
-		if err != nil {
+		if err := k.checkList(leaves[k.Name]); err != nil {
 			l.problem(k.Name, err.Error(), l.sources.Source(k.Name))
 		}
 	}
@@ -147,9 +123,7 @@ func (l *loader[C]) leaf(name string, v any, source string) {
 	}
 	for i := range l.Keys {
 		if k := &l.Keys[i]; k.Name == name && !k.FlagOnly {
-			if k.Value.isList() && !isArray && (k.Value.literal == nil || !k.Value.literal(texts[0])) {
-				texts = textlist.SplitAtCommas(texts[0])
-			}
+			texts, _ = k.entries(v) // textsOf has accepted it
 			l.set(k, texts, source)
 			return
 		}
@@ -217,9 +191,13 @@ func asTexts(v any) ([]string, error) {
 	return nil, fmt.Errorf("a value of type %T is not allowed here", v)
 }
 
-// written returns a number as the file has it where that matters: what reads the
-// value refuses 10.000, of which TOML only leaves 10.
-func written(data []byte, name string, number float64) string {
+// AsWritten returns a value, but a number with a fraction as the text that the file has where that matters: what
+// reads the value refuses 10.000, of which TOML only leaves 10.
+func AsWritten(data []byte, name string, value any) any {
+	number, ok := value.(float64)
+	if !ok {
+		return value
+	}
 	last := name[strings.LastIndexByte(name, '.')+1:]
 	form := regexp.MustCompile(`\b` + regexp.QuoteMeta(last) + `["']?[ \t]*=[ \t]*([-+]?[0-9]+\.[0-9]{3})(?:[^0-9_eE]|$)`)
 	for _, m := range form.FindAllSubmatch(data, -1) {
@@ -228,30 +206,4 @@ func written(data []byte, name string, number float64) string {
 		}
 	}
 	return fmt.Sprint(number)
-}
-
-// keyLines finds the line that sets each dotted name. It omits keys written in a way
-// that this simple reader does not follow (multi-line and inline tables).
-func keyLines(data []byte) map[string]int {
-	found := map[string]int{}
-	table := ""
-	lines := bufio.NewScanner(bytes.NewReader(data))
-	for n := 1; lines.Scan(); n++ {
-		line := strings.TrimSpace(lines.Text())
-		if head, ok := strings.CutPrefix(line, "["); ok {
-			head, _, _ = strings.Cut(head, "]")
-			table = dotted(head) + "."
-			continue
-		}
-		if left, _, ok := strings.Cut(line, "="); ok {
-			name := strings.TrimPrefix(table+dotted(left), ".")
-			found[name] = cmp.Or(found[name], n)
-		}
-	}
-	return found
-}
-
-// dotted removes the blanks and quotes of a TOML key.
-func dotted(key string) string {
-	return strings.NewReplacer(" ", "", "\t", "", `"`, "", "'", "").Replace(key)
 }

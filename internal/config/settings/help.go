@@ -28,7 +28,7 @@ func (p *Program[C]) Help(w io.Writer, getenv func(string) string) {
 			group = k.Group
 			fmt.Fprintf(w, "\n%s\n", group)
 		}
-		help := k.Help
+		help := k.Describe()
 		if d := k.Value.get(&def); d != "" && d != "false" && d != "0" {
 			help += " [" + d + "]"
 		}
@@ -95,7 +95,7 @@ func (p *Program[C]) Sample(w io.Writer, getenv func(string) string, env bool) {
 			group = k.Group
 			fmt.Fprintf(w, "\n# --- %s ---\n", group)
 		}
-		fmt.Fprintf(w, "\n# %s\n", strings.Join(wrap(k.Help, helpWidth-2), "\n# "))
+		fmt.Fprintf(w, "\n# %s\n", strings.Join(wrap(k.Describe(), helpWidth-2), "\n# "))
 		if text := cmp.Or(k.Sample, k.Value.get(&def)); env {
 			fmt.Fprintf(w, "#%s=%s\n", p.Env(k), strings.Join(k.Value.split(text), ","))
 		} else {
@@ -163,7 +163,7 @@ func (p *Program[C]) Man(w io.Writer, getenv func(string) string, version string
 
 // manItem explains a key with its names elsewhere and its default.
 func (p *Program[C]) manItem(k *Key[C], def string) string {
-	text := k.Help + "."
+	text := k.Describe() + "."
 	if !k.FlagOnly {
 		text += fmt.Sprintf("\nKey %s, variable %s", k.Name, p.Env(k))
 		switch {

@@ -55,22 +55,6 @@ type Program[C any] struct {
 	Also func(*C) Problems
 }
 
-// Key is one setting: how it is called in each source and how it gets into a
-// C and out again.
-type Key[C any] struct {
-	Name  string // path in the file
-	Flag  string
-	Group string // heading in the help; keys of a group follow each other
-	Arg   string // placeholder in the help
-	Help  string
-	Value Value[C]
-	// FlagOnly keys say what to do this once: the file and the environment
-	// cannot set them.
-	FlagOnly bool
-	// Sample stands in sample files for a default that depends on the machine.
-	Sample string
-}
-
 // Pairs are settings that the program checks itself: a repeatable flag
 // NAME=VALUE, a table of the file, a variable with semicolons.
 type Pairs[C any] struct {
@@ -111,7 +95,7 @@ func (w Warnings) Print(out io.Writer, program string) {
 }
 
 // Env returns the name of the key's environment variable.
-func (p *Program[C]) Env(k *Key[C]) string { return p.env(k.Flag) }
+func (p *Program[C]) Env(k *Key[C]) string { return k.Variable(p.Name) }
 
 func (p *Program[C]) env(flag string) string { return variableForm(p.Name + "_" + flag) }
 
@@ -183,12 +167,15 @@ func (p *Program[C]) Command(args []string, w World) (cfg C, serve bool, exit in
 			p.Help(w.Stdout, w.Getenv)
 			return cfg, false, ExitFine
 		case "sample-config":
-			env := len(args) == 2 && args[1] == "env"
-			if len(args) > 1 && !env {
-				fmt.Fprintf(w.Stderr, "%s: the only argument that sample-config accepts is env: %s\n", p.Name, p.hint())
+			switch form := strings.Join(args[1:], " "); form {
+			case "", "env":
+				p.Sample(w.Stdout, w.Getenv, form == "env")
+			case "schema":
+				fmt.Fprintf(w.Stdout, "%s\n", p.Schema().JSON())
+			default:
+				fmt.Fprintf(w.Stderr, "%s: the only argument that sample-config accepts is env or schema: %s\n", p.Name, p.hint())
 				return cfg, false, ExitUsage
 			}
-			p.Sample(w.Stdout, w.Getenv, env)
 			return cfg, false, ExitFine
 		case "man":
 			p.Man(w.Stdout, w.Getenv, w.Version)

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/text/tomltext"
 )
 
 // oven is a configuration with a key of each kind.
@@ -254,7 +256,7 @@ func TestLineOf(t *testing.T) {
 	const file = "# c\nlisten = []\n\n[auth]\n  mode = \"jwt\"\n[ auth.jwt ]\nissuer=\"x\"\n[knobs]\n\"queue.bytes_max\" = 1\nqueue.policy = 2\n"
 	f := func(name string, want int) {
 		t.Helper()
-		if got := keyLines([]byte(file))[name]; got != want {
+		if got := tomltext.Lines([]byte(file))[name]; got != want {
 			t.Errorf("the line of %s is %d, want %d", name, got, want)
 		}
 	}

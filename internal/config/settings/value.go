@@ -30,6 +30,8 @@ type Value[C any] struct {
 	entries func(c *C) []string // nil unless the value is a list
 	literal func(string) bool   // reports whether a string in a file is one entry; nil if it never is
 	toggle  bool                // as a flag it needs no argument
+	whole   bool                // a number
+	words   []string            // of a Choice
 }
 
 // Text returns the value as it is printed.
@@ -70,7 +72,7 @@ func Choice[C any, S ~string](field func(*C) *S, words ...S) Value[C] {
 	for i, w := range words {
 		texts[i] = string(w)
 	}
-	return single(func(c *C, s string) error {
+	v := single(func(c *C, s string) error {
 		if at := slices.IndexFunc(texts, func(t string) bool { return strings.EqualFold(t, s) }); at >= 0 {
 			*field(c) = words[at]
 			return nil
@@ -81,11 +83,13 @@ func Choice[C any, S ~string](field func(*C) *S, words ...S) Value[C] {
 		}
 		return errors.New(msg)
 	}, func(c *C) string { return string(*field(c)) })
+	v.words = texts
+	return v
 }
 
 // Int is a whole number; Check holds it to its range.
 func Int[C any](field func(*C) *int) Value[C] {
-	return single(func(c *C, s string) error {
+	v := single(func(c *C, s string) error {
 		n, err := quantity.Whole(s, quantity.Count)
 		if err != nil {
 			return fmt.Errorf("%q %w", s, err)
@@ -93,6 +97,8 @@ func Int[C any](field func(*C) *int) Value[C] {
 		*field(c) = int(n)
 		return nil
 	}, func(c *C) string { return strconv.Itoa(*field(c)) })
+	v.whole = true
+	return v
 }
 
 // Toggle is true or false; as a flag alone it is true.
@@ -270,32 +276,6 @@ func (v *Value[C]) checkList(text string) error {
 		return nil
 	}
 	return textlist.Check(text)
-}
-
-// Within makes the keys of a C those of a D that holds one.
-func Within[D, C any](keys []Key[C], of func(*D) *C) []Key[D] {
-	out := make([]Key[D], len(keys))
-	for i, k := range keys {
-		v := k.Value
-		out[i] = Key[D]{Name: k.Name, Flag: k.Flag, Group: k.Group, Arg: k.Arg, Help: k.Help, FlagOnly: k.FlagOnly, Sample: k.Sample,
-			Value: Value[D]{literal: v.literal, toggle: v.toggle,
-				set: func(d *D, texts []string) error { return v.set(of(d), texts) },
-				get: func(d *D) string { return v.get(of(d)) }}}
-		if v.isList() {
-			out[i].Value.entries = func(d *D) []string { return v.entries(of(d)) }
-		}
-	}
-	return out
-}
-
-// LogKeys are the keys of the log, the same for every program.
-func LogKeys[C any](level, format func(*C) *string) []Key[C] {
-	return []Key[C]{
-		{Name: "log.level", Flag: "log-level", Group: "Log", Arg: "LEVEL", Help: "debug, info, warn or error",
-			Value: Choice(level, "debug", "info", "warn", "error")},
-		{Name: "log.format", Flag: "log-format", Group: "Log", Arg: "FORMAT", Help: "text or json",
-			Value: Choice(format, "text", "json")},
-	}
 }
 
 // ParseAddr reads IP:PORT, localhost:PORT and :PORT for all interfaces. Names

@@ -13,6 +13,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/node"
@@ -83,7 +84,7 @@ func start(t testing.TB, edit func(*Config)) (*node.Node, error) {
 	cfg := config.Default(func(string) string { return "" })
 	cfg.Listen = []string{"127.0.0.1:0"}
 	cfg.Private = "127.0.0.1:0"
-	cfg.Auth = config.AuthNone
+	cfg.Auth = nodeconfig.AuthNone
 	cfg.NodeName = "test"
 	cfg.Loops = 2
 	// Loops may be slow, and tests count what became of each message.
@@ -98,7 +99,7 @@ func start(t testing.TB, edit func(*Config)) (*node.Node, error) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { os.RemoveAll(dir) })
-	cfg.Keeper.Addresses = []string{config.KeeperOff}
+	cfg.Keeper.Addresses = []string{nodeconfig.KeeperOff}
 	cfg.AdminSocket = filepath.Join(dir, "admin.sock")
 	cfg.StateDir = dir
 	if edit != nil {

@@ -6,6 +6,7 @@ import (
 	"net/http"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/security/browser"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
 	"github.com/pushfleet/pushfleet/pushd/api/admin"
@@ -56,7 +57,7 @@ func (p *Ports) Listen(cfg *config.Config, h Handlers) (err error) {
 // private returns the handler of --private. Without authentication of clients, it is open to all local users, who
 // could connect as any user anyway.
 func (h Handlers) private(cfg *config.Config) http.Handler {
-	guarded := h.Tokens.LocalUsers(h.All, cfg.Auth == config.AuthNone)
+	guarded := h.Tokens.LocalUsers(h.All, cfg.Auth == nodeconfig.AuthNone)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if admin.IsHealthPath(r.URL.Path) {
 			h.All.ServeHTTP(w, r)

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/security/localuser"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
@@ -52,14 +53,14 @@ func TestAccessToThePrivatePort(t *testing.T) {
 		for _, name := range headers {
 			r.Header.Set(name, "192.0.2.1")
 		}
-		h.private(&config.Config{Auth: auth}).ServeHTTP(w, r)
+		h.private(&config.Config{Settings: nodeconfig.Settings{Auth: auth}}).ServeHTTP(w, r)
 		if w.Code != want {
 			t.Errorf("auth %s, %T, %s, token %q, headers %q: %d %s, want %d", auth, c, path, token, headers, w.Code, w.Body, want)
 		}
 	}
 	other := stranger{own}
-	f(config.AuthNone, other, "/v1/inbox", "", http.StatusOK)
-	for _, auth := range []string{config.AuthNone, config.AuthJWT} {
+	f(nodeconfig.AuthNone, other, "/v1/inbox", "", http.StatusOK)
+	for _, auth := range []string{nodeconfig.AuthNone, nodeconfig.AuthJWT} {
 		f(auth, own, "/v1/inbox", "guessed", http.StatusUnauthorized)
 		f(auth, own, "/v1/inbox", "reader", http.StatusForbidden)
 		for _, header := range localuser.ProxyHeaders() {
@@ -69,7 +70,7 @@ func TestAccessToThePrivatePort(t *testing.T) {
 			f(auth, own, "/readyz", "", http.StatusOK, header)
 		}
 	}
-	for _, auth := range []string{config.AuthJWT, config.AuthCert, config.AuthPusher} {
+	for _, auth := range []string{nodeconfig.AuthJWT, nodeconfig.AuthCert, nodeconfig.AuthPusher} {
 		f(auth, own, "/v1/inbox", "", http.StatusOK)
 		f(auth, other, "/v1/inbox", "", http.StatusUnauthorized)
 		f(auth, other, "/debug/pprof/heap", "", http.StatusUnauthorized)

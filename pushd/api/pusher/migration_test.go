@@ -11,9 +11,9 @@ import (
 	"github.com/gobwas/ws"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
-	"github.com/pushfleet/pushfleet/pushd/control/config"
 )
 
 const errorBefore4009 = `pusher:error  {"message":*,"code":4009}`
@@ -61,7 +61,7 @@ func (r *rig) awaitQuery(path, want string) {
 }
 
 func TestNodeForPusherOnly(t *testing.T) {
-	r := start(t, shop, func(c *testnode.Config) { c.Auth, c.API.OnClientPort = config.AuthPusher, true })
+	r := start(t, shop, func(c *testnode.Config) { c.Auth, c.API.OnClientPort = nodeconfig.AuthPusher, true })
 	c, _ := dial(t, ws.Dialer{}, "ws://"+r.Client()+"/app/k")
 	c.greeted().join("news")
 	backEnd := dialHTTP(t, r.Client(), 0)

@@ -19,8 +19,8 @@ import (
 	"github.com/gobwas/ws"
 	"github.com/golang-jwt/jwt/v5"
 
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
-	"github.com/pushfleet/pushfleet/pushd/control/config"
 )
 
 const (
@@ -83,7 +83,7 @@ func tempFile(t *testing.T, text string) string {
 
 // withCookies makes a node accept tokens, also in the cookie "push" from the subdomains of shop.example.
 func withCookies(t *testing.T, c *testnode.Config) {
-	c.Auth, c.JWT.HS256SecretFile, c.JWT.Cookie = config.AuthJWT, tempFile(t, tokenSecret), "push"
+	c.Auth, c.JWT.HS256SecretFile, c.JWT.Cookie = nodeconfig.AuthJWT, tempFile(t, tokenSecret), "push"
 	c.CORSOrigins = []string{"https://*.shop.example", "capacitor://localhost"}
 }
 

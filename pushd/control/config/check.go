@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/config/knob"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/config/settings"
 	"github.com/pushfleet/pushfleet/internal/security/origin"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
@@ -73,7 +74,7 @@ func (c *Config) checkAddresses(add settings.Adder, ports *settings.Ports) {
 
 // CheckClients refuses a client address that anybody could reach as anybody. proxy says that it expects the PROXY protocol.
 func (c *Config) CheckClients(a netip.AddrPort, proxy bool) error {
-	if c.Auth != AuthNone || a.Addr().IsLoopback() && !proxy {
+	if c.Auth != nodeconfig.AuthNone || a.Addr().IsLoopback() && !proxy {
 		return nil
 	}
 	return fmt.Errorf("%s can be reached from other machines while auth is none, so anyone could connect as any user: %s", a, publicAdvice)
@@ -96,7 +97,7 @@ func (c *Config) checkCookie(add settings.Adder) {
 	case c.JWT.Cookie == "":
 	case (&http.Cookie{Name: c.JWT.Cookie}).Valid() != nil:
 		add("auth.jwt.cookie", "%q is not a cookie name: use letters, digits, hyphens and underscores", c.JWT.Cookie)
-	case c.Auth != AuthJWT:
+	case c.Auth != nodeconfig.AuthJWT:
 		add("auth.jwt.cookie", "the node verifies no tokens: set --auth jwt")
 	case !slices.ContainsFunc(c.CORSOrigins, func(entry string) bool { return entry != origin.Any }):
 		add("auth.jwt.cookie", "no page may use the cookie: list your pages' origins in --cors-allow-origins (* does not count)")

@@ -5,11 +5,9 @@ package config
 
 import (
 	"net/netip"
-	"os"
-	"path/filepath"
-	"time"
 
 	"github.com/pushfleet/pushfleet/internal/config/knob"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/config/settings"
 	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
 )
@@ -20,53 +18,7 @@ const FileDefault = "/etc/pushd/pushd.toml"
 // Config is the static configuration of one node. Command fills and checks it;
 // one made by hand should start from Default.
 type Config struct {
-	Listen       []string       // client addresses, IP:PORT
-	ListenProxy  []string       // client addresses whose connections begin with a PROXY header
-	ListenTLS    []string       // client addresses that speak TLS
-	ListenBoth   []string       // client addresses that speak it after a PROXY header
-	Advertise    []string       // URLs by which clients reach this very node
-	TLS          TLS            // of ListenTLS and ListenBoth
-	ProxyTrusted []netip.Prefix // peers that may send a PROXY header
-	CORSOrigins  []string       // origins whose pages may read answers; "*" = any
-	Presence     []string       // patterns of groups whose members are told who comes and goes
-
-	// SharePort lets other processes of the same user listen on the client
-	// addresses, when they say so too. The kernel spreads the connections, so
-	// each process holds users of its own.
-	SharePort bool
-
-	Private     string   // server API, health, /metrics, pprof; IP:PORT
-	API         API      // for other machines
-	Health      string   // health and /metrics, for all who reach it; IP:PORT, "" = none
-	Hosts       []string // DNS names by which Private and Health may be asked
-	AdminSocket string   // path of the unix socket
-	ProbeSocket string   // path of the probe service
-	StateDir    string
-	NodeName    string
-
-	Loops        int  // 0 = one per core
-	UnshareFiles bool // each loop with a file table of its own
-
-	Keeper Keeper
-	Fleet  Fleet
-	Events Events
-	Apps   []string // NAME, or NAME=URL with a back end of its own
-
-	PusherApps string // file with the applications' Pusher credentials; "" = none
-
-	InboxNodes []string // the nodes to which --inbox applies; empty = all
-
-	// Shadow makes the node take the clients of a tee only. It must not follow
-	// the keepers of a fleet.
-	Shadow bool
-	// Drill keeps a node with a restored configuration from using the webhooks and public URLs of the original fleet.
-	Drill bool
-
-	Auth string // AuthNone, AuthJWT, AuthCert or AuthPusher
-	JWT  JWT
-
-	LogLevel  string // debug, info, warn, error
-	LogFormat string // text, json
+	nodeconfig.Settings
 
 	Knobs map[string]string // start values of knobs by name
 
@@ -84,27 +36,6 @@ type Config struct {
 	MovedTo string
 }
 
-// The values of Config.Auth.
-const (
-	AuthNone   = "none" // clients name themselves; loopback only
-	AuthJWT    = "jwt"
-	AuthCert   = "cert"   // clients need a TLS certificate
-	AuthPusher = "pusher" // no native client can log in
-)
-
-// JWT names the keys and the claims of tokens.
-type JWT struct {
-	Keys                 string // file or URL
-	HS256SecretFile      string
-	Ed25519PublicKeyFile string
-	RS256PublicKeyFile   string
-	Audiences, Claims    []string
-	Audience             string
-	Issuer               string
-	Cookie               string // name; "" = none
-	Leeway               time.Duration
-}
-
 // AddrPorts returns the addresses of a checked list.
 func AddrPorts(list []string) []netip.AddrPort {
 	out := make([]netip.AddrPort, 0, len(list))
@@ -116,36 +47,14 @@ func AddrPorts(list []string) []netip.AddrPort {
 	return out
 }
 
-// Default returns the configuration without file, environment and flags. The
-// places come from systemd's RUNTIME_DIRECTORY and STATE_DIRECTORY, else from
-// the user: root has /run and /var/lib, others the XDG directories.
+// Default returns the configuration without file, environment and flags.
 func Default(getenv func(string) string) Config {
-	return Config{
-		Listen:       []string{"127.0.0.1:7400"},
-		ListenProxy:  []string{},
-		ListenTLS:    []string{},
-		ListenBoth:   []string{},
-		Advertise:    []string{},
-		TLS:          TLS{Certs: []string{}, Keys: []string{}},
-		ProxyTrusted: []netip.Prefix{netip.MustParsePrefix("127.0.0.0/8"), netip.MustParsePrefix("::1/128")},
-		CORSOrigins:  []string{},
-		Presence:     []string{},
-		Private:      "127.0.0.1:7401",
-		AdminSocket:  filepath.Join(settings.RuntimeDir(getenv, os.Geteuid(), "pushd"), "admin.sock"),
-		ProbeSocket:  "/run/pushctl-probe.sock",
-		StateDir:     settings.StateDir(getenv, os.Geteuid(), "pushd"),
-		Apps:         []string{},
-		Hosts:        []string{},
-		InboxNodes:   []string{},
-		NodeName:     settings.HostName("pushd"),
-		Keeper:       Keeper{Addresses: []string{}, Labels: []string{}, Require: []string{}, API: "127.0.0.1:7410", Raft: "127.0.0.1:7411"},
-		Auth:         AuthNone,
-		JWT:          JWT{Audiences: []string{}, Claims: []string{}, Leeway: 10 * time.Second},
-		LogLevel:     "info",
-		LogFormat:    "text",
-		Knobs:        map[string]string{},
-		Sources:      settings.Sources{},
-	}
+	return Config{Settings: settings.Defaults(nodeconfig.Keys(), getenv), Knobs: map[string]string{}, Sources: settings.Sources{}}
+}
+
+// keys lists every setting but the knobs, whose names the node knows.
+func keys() []settings.Key[Config] {
+	return settings.Within(nodeconfig.Keys(), func(c *Config) *nodeconfig.Settings { return &c.Settings })
 }
 
 // Command does what the arguments (without the program's name) ask for, except

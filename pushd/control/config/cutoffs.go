@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/config/settings"
 	"github.com/pushfleet/pushfleet/internal/security/origin"
 )
@@ -67,10 +68,10 @@ func (c *Config) requestCutOffs(next *Config) (all []string) {
 }
 
 func (c *Config) tokenCutOffs(next *Config) (all []string) {
-	if c.Auth != AuthJWT {
+	if c.Auth != nodeconfig.AuthJWT {
 		return nil
 	}
-	before, after := c.JWT.audiences(), next.JWT.audiences()
+	before, after := c.audiences(), next.audiences()
 	lost := slices.DeleteFunc(slices.Clone(before), func(name string) bool { return slices.Contains(after, name) })
 	switch {
 	case len(before) == 0 && len(after) > 0:
@@ -92,6 +93,7 @@ func (c *Config) tokenCutOffs(next *Config) (all []string) {
 	return all
 }
 
-func (j *JWT) audiences() []string {
+func (c *Config) audiences() []string {
+	j := &c.JWT
 	return slices.DeleteFunc(append([]string{j.Audience}, j.Audiences...), func(name string) bool { return name == "" })
 }

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/config/configitem"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/config/settings"
 	"github.com/pushfleet/pushfleet/internal/security/redact"
 	"github.com/pushfleet/pushfleet/internal/text/textfile"
@@ -13,28 +14,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/apps"
 	"github.com/pushfleet/pushfleet/pushd/message/webhook"
 )
-
-// Events is the back end that is told what happens on the node, and gets what clients
-// send.
-type Events struct {
-	URL         string // "" = none
-	SecretFile  string // see events.ReadSecrets
-	HeadersFile string // see webhook.ParseHeaders
-	Fleet       bool   // also report who is online in the whole fleet
-}
-
-func eventsKeys() []key {
-	return []key{
-		{Name: "events.url", Flag: "events-url", Group: groupEvents, Arg: "URL", Help: "URL of the back end that receives presence events and messages from clients. They are sent as signed POST requests (Standard Webhooks), or published to NATS if the URL is nats://HOST/SUBJECT; off by default",
-			Value: settings.Text(func(c *Config) *string { return &c.Events.URL })},
-		{Name: "events.secret_file", Flag: "events-secret-file", Group: groupEvents, Arg: "FILE", Help: "file with the secret (whsec_…) for signing webhooks, reloaded when it changes. During a rotation, put each secret on its own line",
-			Value: settings.Text(func(c *Config) *string { return &c.Events.SecretFile })},
-		{Name: "events.headers_file", Flag: "events-headers-file", Group: groupEvents, Arg: "FILE", Help: `file with further HTTP headers for --events-url, one "Name: value" on each line, reloaded when it changes`,
-			Value: settings.Text(func(c *Config) *string { return &c.Events.HeadersFile })},
-		{Name: "events.fleet", Flag: "events-fleet", Group: groupEvents, Help: `also send the events "fleet.user.online" and "fleet.user.offline", which report a user's presence across all nodes. Set this flag on every node`,
-			Value: settings.Toggle(func(c *Config) *bool { return &c.Events.Fleet })},
-	}
-}
 
 // AppNames are those of the applications.
 func (c *Config) AppNames() (names []string) {
@@ -46,14 +25,14 @@ func (c *Config) AppNames() (names []string) {
 }
 
 // BackEnds are where events go, by application; "" is for all others.
-func (c *Config) BackEnds() map[string]Events {
-	all := map[string]Events{}
+func (c *Config) BackEnds() map[string]nodeconfig.Events {
+	all := map[string]nodeconfig.Events{}
 	if c.Events.URL != "" {
 		all[""] = c.Events
 	}
 	for _, text := range c.Apps {
 		if name, to, ok := strings.Cut(text, "="); ok {
-			all[name] = Events{URL: to, SecretFile: c.Events.SecretFile + "." + name}
+			all[name] = nodeconfig.Events{URL: to, SecretFile: c.Events.SecretFile + "." + name}
 		}
 	}
 	return all

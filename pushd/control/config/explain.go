@@ -31,7 +31,7 @@ func (c *Config) Explain(latest *Config, started, current []knob.State) (all []p
 	defaults := Default(os.Getenv)
 	for _, k := range keys() {
 		from := c
-		if slices.Contains(configitem.SettingKeys(), k.Name) {
+		if k.Live {
 			from = latest
 		}
 		s := append(stack{{Value: k.Value.Text(&defaults), Source: pushdapi.SourceDefault}}, from.given(k.Name)...)
@@ -44,9 +44,9 @@ func (c *Config) Explain(latest *Config, started, current []knob.State) (all []p
 			continue
 		}
 		item := strings.TrimPrefix(k.Name, keeperapi.ConfigPrefix)
-		for _, name := range replacedBy(item) {
-			if k.Value != knob.NoDocument {
-				stacks[name] = append(stacks[name], pushdapi.SettingValue{Value: k.Value, Source: pushdapi.SourceItem, Where: item})
+		for _, key := range keys() {
+			if key.Item == item && k.Value != knob.NoDocument {
+				stacks[key.Name] = append(stacks[key.Name], pushdapi.SettingValue{Value: k.Value, Source: pushdapi.SourceItem, Where: item})
 			}
 		}
 	}
@@ -113,18 +113,6 @@ func knobScope(k knob.State) string {
 		return k.Source + " for " + scope
 	}
 	return k.Source
-}
-
-// replacedBy returns the keys that have no effect while an item is set.
-func replacedBy(item string) []string {
-	return map[string][]string{
-		configitem.Certificates: {"tls.cert", "tls.key"},
-		configitem.ClientCA:     {"tls.client_ca"},
-		configitem.TokenKeys:    {"auth.jwt.keys", "auth.jwt.ed25519_public_key_file", "auth.jwt.rs256_public_key_file"},
-		configitem.TokenSecret:  {"auth.jwt.hs256_secret_file"},
-		configitem.Webhook:      {"events.url"},
-		configitem.Pusher:       {"pusher_apps"},
-	}[item]
 }
 
 // withoutSecrets masks the credentials in URLs. All other secrets are in files.

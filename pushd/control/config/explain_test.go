@@ -64,11 +64,9 @@ func TestExplain(t *testing.T) {
 	latest = &next
 	f("listen", "{127.0.0.1:4 flag --listen} [{127.0.0.1:3 variable PUSHD_LISTEN} {127.0.0.1:5 settings } {127.0.0.1:1 file /etc/pushd/pushd.toml:1} {127.0.0.1:7400 default }]")
 
-	for _, item := range configitem.Names() {
-		for _, name := range replacedBy(item) {
-			if !slices.ContainsFunc(keys(), func(k key) bool { return k.Name == name }) {
-				t.Errorf("the item %s replaces the unknown key %s", item, name)
-			}
+	for _, k := range keys() {
+		if k.Item != "" && !slices.Contains(configitem.Names(), k.Item) {
+			t.Errorf("the unknown item %s replaces the key %s", k.Item, k.Name)
 		}
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/config/configitem"
 	"github.com/pushfleet/pushfleet/internal/config/knob"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/config/settings"
 	"github.com/pushfleet/pushfleet/pushd/control/distributed"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
@@ -25,7 +26,7 @@ func (c *Config) ItemFiles() distributed.Files {
 }
 
 func (c *Config) keyFiles() distributed.Files {
-	if c.Auth != AuthJWT {
+	if c.Auth != nodeconfig.AuthJWT {
 		return distributed.Files{}
 	}
 	files := distributed.Files{Ed25519Key: c.JWT.Ed25519PublicKeyFile, RS256Key: c.JWT.RS256PublicKeyFile, Secret: c.JWT.HS256SecretFile, KeySetURL: c.JWT.URL() != ""}
@@ -35,23 +36,16 @@ func (c *Config) keyFiles() distributed.Files {
 	return files
 }
 
-// URL returns Keys unless it names a file.
-func (j *JWT) URL() string {
-	if strings.Contains(j.Keys, "://") {
-		return j.Keys
-	}
-	return ""
-}
-
-func (j *JWT) hasKeys() bool {
+func (c *Config) hasTokenKeys() bool {
+	j := &c.JWT
 	return j.Keys+j.HS256SecretFile+j.Ed25519PublicKeyFile+j.RS256PublicKeyFile != ""
 }
 
 // Verifier returns the verifier of tokens, still without the keys of files and items. It is nil unless auth is jwt.
 // refresh is auth.JWTOptions.Refresh.
 func (c *Config) Verifier(refresh func(), log *slog.Logger) (*auth.JWT, error) {
-	if c.Auth != AuthJWT {
-		if c.JWT.hasKeys() {
+	if c.Auth != nodeconfig.AuthJWT {
+		if c.hasTokenKeys() {
 			log.Warn("token keys are configured, but clients are not authenticated: set --auth jwt")
 		}
 		return nil, nil
@@ -77,7 +71,7 @@ func (c *Config) checkTokenKeys(add settings.Adder, readFile func(string) ([]byt
 		for line := range strings.SplitSeq(err.Error(), "\n") {
 			add("auth.jwt", "%s", line)
 		}
-	case c.Auth == AuthJWT && !c.JWT.hasKeys() && !c.requires(configitem.TokenKeys, configitem.TokenSecret):
+	case c.Auth == nodeconfig.AuthJWT && !c.hasTokenKeys() && !c.requires(configitem.TokenKeys, configitem.TokenSecret):
 		add("auth.jwt", "no token key is configured: set auth.jwt.keys, or one of auth.jwt.hs256_secret_file, auth.jwt.ed25519_public_key_file, auth.jwt.rs256_public_key_file")
 	}
 }

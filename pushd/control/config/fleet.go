@@ -5,11 +5,13 @@ import (
 	"net"
 	"net/url"
 	"regexp"
+	"slices"
 	"strings"
 	"time"
 	"unicode"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/config/settings"
 	"github.com/pushfleet/pushfleet/internal/security/identity"
 	"github.com/pushfleet/pushfleet/internal/security/redact"
@@ -17,70 +19,18 @@ import (
 	"github.com/pushfleet/pushfleet/internal/text/textfile"
 )
 
-// FleetOff as the address means that the node has nothing to do with others.
-const FleetOff = "off"
-
 const syncMax = 2 * time.Minute
-
-// Fleet is how nodes reach each other, and where messages of the class stored are
-// kept.
-type Fleet struct {
-	Listen string        // IP:PORT for other nodes; "" = by the keepers; FleetOff = for nobody
-	NATS   string        // URLs of a NATS that runs elsewhere, with commas; "" = one inside
-	Name   string        // by which the fleet owns its streams on that NATS; may be empty
-	Inbox  int           // how many nodes keep stored messages, with this one; 0 = it keeps none
-	Shard  string        // that the node's replica belongs to; "" = the main shard
-	Sync   time.Duration // how often those are forced to disk; 0 = each before it is acknowledged
-
-	Advertise        string // HOST or HOST:PORT that other nodes dial; "" = Listen
-	Replica          string // IP:PORT for the other replicas of the store; "" = port 7406 beside Listen
-	ReplicaAdvertise string // HOST or HOST:PORT that they dial; "" = the host of Advertise
-
-	// Files for the login at NATS.
-	NATSCredentials, NATSCA, NATSCert, NATSKey string
-}
 
 // StandsAlone tells whether the node has nothing to do with others. One without keepers knows of no other, and
 // a shadow is to let nothing out.
 func (c *Config) StandsAlone() bool {
-	return c.Fleet.Listen == FleetOff || c.Keeper.Off() || c.Shadow
+	return c.Fleet.Listen == nodeconfig.FleetOff || c.Keeper.Off() || c.Shadow
 }
 
 // JoinedGateway reports whether the node has the settings that pushctl join writes for a gateway.
 func (c *Config) JoinedGateway() bool {
 	host := identity.Dir(c.Keeper.IdentityDir)
 	return host != "" && !c.StandsAlone() && c.Fleet.Inbox == 0 && c.Fleet.Replica == "" && !host.HasKeeper()
-}
-
-func fleetKeys() []key {
-	return []key{
-		{Name: "fleet", Flag: "fleet", Group: groupFleet, Arg: "IP:PORT", Help: `address on which to listen for other nodes. The default is port 7405 on the local address that is used to reach the keepers. If that port is in use, the node logs a warning and picks a port from 7500 upwards. With "off", the node does not join a fleet`,
-			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Listen })},
-		{Name: "fleet_advertise", Flag: "fleet-advertise", Group: groupFleet, Arg: "HOST[:PORT]", Help: "address that other nodes use, if different from --fleet, for example behind NAT. If you set this flag without --fleet, the node listens on all interfaces",
-			Value: settings.Host(func(c *Config) *string { return &c.Fleet.Advertise })},
-		{Name: "fleet_replica", Flag: "fleet-replica", Group: groupFleet, Arg: "IP:PORT", Help: "address for the other replicas of the store; defaults to port 7406 on the IP address of --fleet",
-			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Replica })},
-		{Name: "fleet_replica_advertise", Flag: "fleet-replica-advertise", Group: groupFleet, Arg: "HOST[:PORT]", Help: "address that the other replicas use; defaults to the host of --fleet-advertise",
-			Value: settings.Host(func(c *Config) *string { return &c.Fleet.ReplicaAdvertise })},
-		{Name: "nats", Flag: "nats", Group: groupFleet, Arg: "URL", Help: "external NATS servers for traffic between nodes and for stored messages. Give a comma-separated list of URLs such as nats://USER:PASSWORD@HOST:4222. By default, pushd runs an embedded NATS server",
-			Value: settings.Host(func(c *Config) *string { return &c.Fleet.NATS })},
-		{Name: "nats_creds", Flag: "nats-creds", Group: groupFleet, Arg: "FILE", Help: "credentials file (JWT and seed) for the external NATS, read for each connection",
-			Value: settings.Text(func(c *Config) *string { return &c.Fleet.NATSCredentials })},
-		{Name: "nats_tls_ca", Flag: "nats-tls-ca", Group: groupFleet, Arg: "FILE", Help: "PEM CA certificates of the external NATS; defaults to the system's CA certificates",
-			Value: settings.Text(func(c *Config) *string { return &c.Fleet.NATSCA })},
-		{Name: "nats_tls_cert", Flag: "nats-tls-cert", Group: groupFleet, Arg: "FILE", Help: "PEM client certificate for the external NATS, read for each connection",
-			Value: settings.Text(func(c *Config) *string { return &c.Fleet.NATSCert })},
-		{Name: "nats_tls_key", Flag: "nats-tls-key", Group: groupFleet, Arg: "FILE", Help: "PEM private key of that certificate",
-			Value: settings.Text(func(c *Config) *string { return &c.Fleet.NATSKey })},
-		{Name: "fleet_name", Flag: "fleet-name", Group: groupFleet, Arg: "NAME", Help: "name that identifies this fleet's stored messages on an external NATS; needed if all keepers and nodes can lose their state at the same time",
-			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Name })},
-		{Name: "inbox", Flag: "inbox", Group: groupFleet, Arg: "N", Help: "keep a replica of the offline message store on this node: 1 for the only replica, 3 for one of three replicas, 0 for no replica",
-			Value: settings.Int(func(c *Config) *int { return &c.Fleet.Inbox })},
-		{Name: "shard", Flag: "shard", Group: groupFleet, Arg: "NAME", Help: `shard of the message store that this node's replica belongs to (see "pushctl shards add"). Requires --inbox; defaults to the main shard`,
-			Value: settings.Text(func(c *Config) *string { return &c.Fleet.Shard })},
-		{Name: "inbox_sync", Flag: "inbox-sync", Group: groupFleet, Arg: "DURATION", Help: `how often stored messages are synced to disk. With 0s, each message is synced before it is confirmed, and concurrent messages share a sync. With a longer time, a power failure can destroy the confirmed messages of that time`,
-			Value: settings.Duration(func(c *Config) *time.Duration { return &c.Fleet.Sync })},
-	}
 }
 
 func (c *Config) checkFleet(add settings.Adder, ports *settings.Ports, readFile func(string) ([]byte, error)) {
@@ -90,9 +40,9 @@ func (c *Config) checkFleet(add settings.Adder, ports *settings.Ports, readFile 
 	}
 	checkAdvertised(add, "fleet_advertise", f.Advertise)
 	checkAdvertised(add, "fleet_replica_advertise", f.ReplicaAdvertise)
-	f.checkNATSLogin(add, readFile)
+	checkNATSLogin(f, add, readFile)
 	c.checkShard(add)
-	if f.Listen != "" && f.Listen != FleetOff {
+	if f.Listen != "" && f.Listen != nodeconfig.FleetOff {
 		ports.Take("fleet", f.Listen)
 		if c.Keeper.Off() {
 			add("fleet", "a node needs keepers to discover other nodes: add --keeper, or remove --fleet")
@@ -145,7 +95,7 @@ func checkAdvertised(add settings.Adder, key, text string) {
 	}
 }
 
-func (f *Fleet) checkNATSLogin(add settings.Adder, readFile func(string) ([]byte, error)) {
+func checkNATSLogin(f *nodeconfig.Fleet, add settings.Adder, readFile func(string) ([]byte, error)) {
 	if f.NATS == "" && f.NATSCredentials+f.NATSCA+f.NATSCert+f.NATSKey != "" {
 		add("nats", "the credentials and certificates for NATS apply only to an external NATS: add --nats URL")
 	}
@@ -167,5 +117,12 @@ func (f *Fleet) checkNATSLogin(add settings.Adder, readFile func(string) ([]byte
 	}
 	if f.NATSCert != "" || f.NATSKey != "" {
 		settings.CheckPair(add, "nats_tls_cert", f.NATSCert, f.NATSKey, readFile)
+	}
+}
+
+// applyInboxNodes takes the replica from a node that --inbox-nodes does not name.
+func (c *Config) applyInboxNodes() {
+	if len(c.InboxNodes) > 0 && !slices.Contains(c.InboxNodes, c.NodeName) {
+		c.Fleet.Inbox = 0
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/config/configitem"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/config/settings"
 	"github.com/pushfleet/pushfleet/internal/security/identity"
 )
@@ -64,16 +65,14 @@ func reloader(args []string, w settings.World) func([]byte) (Config, error) {
 
 // SameFleetSettings reports whether two configurations agree in all keys that the item can set.
 func (c *Config) SameFleetSettings(other *Config) bool {
-	return !slices.ContainsFunc(keys(), func(k key) bool {
-		return slices.Contains(configitem.SettingKeys(), k.Name) && k.Value.Text(c) != k.Value.Text(other)
-	})
+	return !slices.ContainsFunc(keys(), func(k settings.Key[Config]) bool { return k.Live && k.Value.Text(c) != k.Value.Text(other) })
 }
 
 // Overridden describes the keys in which two versions of the item differ, but which a variable or flag sets.
 func (c *Config) Overridden(before, after []byte) (all []string) {
 	old, _ := configitem.ParseValues(before) // the keepers store only valid documents
 	next, _ := configitem.ParseValues(after)
-	for _, key := range configitem.SettingKeys() {
+	for _, key := range nodeconfig.LiveKeys() {
 		given := c.given(key)
 		if len(given) == 0 || reflect.DeepEqual(old[key], next[key]) {
 			continue
@@ -95,7 +94,7 @@ func (c *Config) OwnSettings() string {
 	own, _ := c.FleetSettings.Reload(nil) // the values are set even if they are valid only with the item
 	values := configitem.Values{}
 	for _, k := range keys() {
-		if k.Name == "listen" || slices.Contains(configitem.SettingKeys(), k.Name) && own.Sources[k.Name] != "" {
+		if k.Name == "listen" || k.Live && own.Sources[k.Name] != "" {
 			values[k.Name] = k.Value.Typed(&own)
 		}
 	}

@@ -14,44 +14,11 @@ import (
 	"sync"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/config/settings"
 	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
 	"github.com/pushfleet/pushfleet/internal/text/textfile"
 )
-
-// KeeperOff as the only address means that no keeper is followed.
-const KeeperOff = "off"
-
-// Keeper says who changes the node's knobs while it runs.
-type Keeper struct {
-	Addresses   []string // of keepers' APIs; none = a member inside this process; KeeperOff alone = nobody
-	TokenFile   string   // holds the bearer token; "" = none
-	CA          string   // PEM file of roots for the keepers' certificates; "" = the system's
-	Labels      []string // NAME=VALUE, by which knobs are set for groups of nodes
-	Require     []string // items of configuration without which the node is not ready
-	IdentityDir string   // from pushctl init or join; "" = none
-
-	// Of the member inside.
-	API    string // IP:PORT
-	Raft   string // IP:PORT
-	Socket string // path; "" = keeper.sock beside the admin socket
-}
-
-// Off tells whether no keeper is followed.
-func (k *Keeper) Off() bool { return len(k.Addresses) == 1 && k.Addresses[0] == KeeperOff }
-
-// Embedded tells whether the node has a member of its own.
-func (k *Keeper) Embedded() bool { return len(k.Addresses) == 0 && k.IdentityDir == "" }
-
-// LabelMap returns the labels of a checked configuration by name.
-func (k *Keeper) LabelMap() map[string]string {
-	m := make(map[string]string, len(k.Labels))
-	for _, l := range k.Labels {
-		name, value, _ := strings.Cut(l, "=")
-		m[name] = value
-	}
-	return m
-}
 
 // KeeperSocket is the path of the embedded member's socket.
 func (c *Config) KeeperSocket() string {
@@ -175,7 +142,7 @@ func (c *Config) JoinedShadow() bool { return c.Shadow && c.Keeper.Off() && c.Ke
 func checkFollowed(add settings.Adder, addresses []string) {
 	for i, a := range addresses {
 		switch {
-		case a == KeeperOff:
+		case a == nodeconfig.KeeperOff:
 			add("keeper", "off cannot be combined with keeper addresses: specify either addresses or off")
 		case slices.Contains(addresses[:i], a):
 			add("keeper", "%s is listed twice: list each keeper once", a)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 )
 
 func TestKeeperTokenAndCAAreReadAgain(t *testing.T) {
@@ -22,7 +23,8 @@ func TestKeeperTokenAndCAAreReadAgain(t *testing.T) {
 		w.Write([]byte("{}"))
 	}))
 	defer keeper.Close()
-	c := &Config{Keeper: Keeper{TokenFile: filepath.Join(t.TempDir(), "token"), CA: filepath.Join(t.TempDir(), "ca")}}
+	c := &Config{}
+	c.Keeper = nodeconfig.Keeper{TokenFile: filepath.Join(t.TempDir(), "token"), CA: filepath.Join(t.TempDir(), "ca")}
 	write := func(token string, root []byte) {
 		os.WriteFile(c.Keeper.TokenFile, []byte(token), 0o600)
 		os.WriteFile(c.Keeper.CA, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root}), 0o600)

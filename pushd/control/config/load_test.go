@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/config/settings"
 )
 
@@ -39,7 +40,7 @@ func TestDefaultsAreLoopback(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	if !reflect.DeepEqual(c.Listen, []string{"127.0.0.1:7400"}) || c.Private != "127.0.0.1:7401" || c.Auth != AuthNone || c.Loops != 0 {
+	if !reflect.DeepEqual(c.Listen, []string{"127.0.0.1:7400"}) || c.Private != "127.0.0.1:7401" || c.Auth != nodeconfig.AuthNone || c.Loops != 0 {
 		t.Errorf("defaults: %+v", c)
 	}
 	if c.Source("listen") != "default" {

@@ -15,24 +15,18 @@ import (
 // are empty values and knobs at their default. knobs must hold the start values.
 func (c *Config) Shared(knobs *knob.Registry) map[string]string {
 	set := func(list []string) string { return strings.Join(slices.Sorted(slices.Values(list)), ",") }
-	var apps []string
-	for _, app := range c.Apps {
-		apps = append(apps, redact.Text(app))
-	}
-	all := map[string]string{
-		"--auth":               c.Auth,
-		"--auth-jwt-issuer":    c.JWT.Issuer,
-		"--auth-jwt-audience":  set(append(strings.Fields(c.JWT.Audience), c.JWT.Audiences...)),
-		"--auth-jwt-claims":    set(c.JWT.Claims),
-		"--auth-jwt-cookie":    c.JWT.Cookie,
-		"--events-url":         redact.URL(c.Events.URL),
-		"--app":                set(apps),
-		"--presence-groups":    set(c.Presence),
-		"--cors-allow-origins": set(c.CORSOrigins),
-		"--fleet-name":         c.Fleet.Name,
-	}
-	if c.API.OnClientPort {
-		all["--api-on-client-port"] = "true"
+	all := map[string]string{"--auth-jwt-audience": set(append(strings.Fields(c.JWT.Audience), c.JWT.Audiences...))}
+	for _, k := range keys() {
+		if !k.Common {
+			continue
+		}
+		text := k.Value.Text(c)
+		if list, isList := k.Value.Typed(c).([]string); isList {
+			text = set(list)
+		}
+		if text != "false" {
+			all["--"+k.Flag] = redact.Text(text)
+		}
 	}
 	if c.TLSOn() {
 		all[pushdapi.SettingTLS] = "on"

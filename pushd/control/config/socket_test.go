@@ -4,6 +4,7 @@ import (
 	"net"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/config/settings"
 )
 
@@ -18,7 +19,7 @@ func TestPlaceAdminSocket(t *testing.T) {
 	}
 	f := func(given settings.Sources, successor bool, want string) {
 		t.Helper()
-		c := Config{AdminSocket: "default.sock", StateDir: ".", Sources: given}
+		c := Config{Settings: nodeconfig.Settings{AdminSocket: "default.sock", StateDir: "."}, Sources: given}
 		c.PlaceAdminSocket(successor)
 		if c.AdminSocket != want {
 			t.Errorf("got %s, want %s", c.AdminSocket, want)

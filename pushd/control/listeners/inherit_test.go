@@ -3,6 +3,7 @@ package listeners
 import (
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
@@ -10,7 +11,7 @@ import (
 func TestSuccessorMayNarrowOrWidenAListener(t *testing.T) {
 	f := func(want bool, old string, next ...string) {
 		t.Helper()
-		s := New(&config.Config{Listen: next})
+		s := New(&config.Config{Settings: nodeconfig.Settings{Listen: next}})
 		s.Adopt([]handover.Listener{{Asked: old, Addr: old}})
 		if s.All()[0].Replaces != want {
 			t.Errorf("%s to %s: want Replaces = %v", old, next, want)

@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 )
@@ -24,7 +25,7 @@ func TestCheckListeners(t *testing.T) {
 	f := func(address string, own, except []*reactor.Listener, accepted bool) {
 		t.Helper()
 		s := &Set{all: own}
-		err := s.Check(&config.Config{ListenTLS: []string{address}}, except)
+		err := s.Check(&config.Config{Settings: nodeconfig.Settings{ListenTLS: []string{address}}}, except)
 		if (err == nil) != accepted {
 			t.Errorf("%s: got %v, want accepted = %t", address, err, accepted)
 		}

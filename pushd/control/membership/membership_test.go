@@ -11,6 +11,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/store/engine"
 )
@@ -94,8 +95,8 @@ func TestRejectedNodeClosesItsStore(t *testing.T) {
 // The simulator calls Member.check itself. This test runs the loop around it.
 func TestStandaloneNodeRetriesUntilItsStoreOpens(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		node := &config.Config{NodeName: "a", StateDir: t.TempDir()}
-		node.Fleet.Listen = config.FleetOff
+		node := &config.Config{Settings: nodeconfig.Settings{NodeName: "a", StateDir: t.TempDir()}}
+		node.Fleet.Listen = nodeconfig.FleetOff
 		node.Fleet.Inbox = 1
 		m, err := New(Config{Node: node, Log: slog.New(slog.DiscardHandler), Leaving: func() (_, _ bool) { return false, false }})
 		if err != nil {

@@ -16,6 +16,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/api/storeplan"
 	"github.com/pushfleet/pushfleet/internal/config/agent"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/timing/signal"
 	"github.com/pushfleet/pushfleet/pushd/cluster/address"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
@@ -62,7 +63,7 @@ func (w *world) start(h *host) {
 	p.list.Set(h.told)
 	h.process = p
 
-	node := &config.Config{NodeName: h.name, StateDir: w.dir}
+	node := &config.Config{Settings: nodeconfig.Settings{NodeName: h.name, StateDir: w.dir}}
 	node.Fleet.Inbox = h.inbox
 	node.Fleet.Advertise = h.name
 	node.Keeper.Addresses = []string{"keeper"}
