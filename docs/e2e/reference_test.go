@@ -71,7 +71,7 @@ func (x *terminal) knobsPage() string {
 	if err := json.Unmarshal([]byte(x.output("pushctl knob list --local --node 127.0.0.1:7401 --keeper 127.0.0.1:7410 -o json")), &knobs); err != nil || len(knobs) == 0 {
 		x.t.Fatalf("%d knobs: %v", len(knobs), err)
 	}
-	page := "# Knobs\n\nChange these settings with [`pushctl knob set`](../guides/knobs.md), or give a start value with `pushfleetd --knob`.\n" +
+	page := "# Knobs\n\nChange these settings with [`pushctl apply` or `pushctl knob set`](../guides/config.md), or give a start value with `pushfleetd --knob`.\n" +
 		"Each [application](../guides/config.md#webhooks-and-applications) has its own `app.NAME.*` knobs.\n\n" +
 		"| Knob | Default | Allowed | Takes effect | Risk | Description |\n|---|---|---|---|---|---|\n"
 	var rows []string
@@ -127,7 +127,7 @@ func (x *terminal) configurationPage() string {
 	}
 	// The default name is the host's, and its length changes the line breaks.
 	named := regexp.MustCompile(`\s+\[` + regexp.QuoteMeta(host) + `\]`)
-	page := "# Configuration\n\nThe startup settings, with defaults in brackets. `pushfleetd sample-config` and `keeper sample-config` print them as a file.\n"
+	page := "# Start settings\n\nThe settings of each host, with defaults in brackets. Those marked \"live\" can also be in the [fleet's file](../guides/config.md). `pushfleetd sample-config` and `keeper sample-config` print them as a file.\n"
 	for _, program := range []string{"pushd", "keeper"} {
 		help := x.output("unset STATE_DIRECTORY RUNTIME_DIRECTORY; " + program + " --help")
 		page += fmt.Sprintf("\n## %s\n\n```\n%s```\n", program, named.ReplaceAllString(help, ""))

@@ -7,6 +7,7 @@ import (
 	"crypto/x509"
 	"encoding/json"
 	"encoding/pem"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -159,4 +160,23 @@ func (b bundle) encode() (text []byte, err error) {
 		add("PRIVATE KEY", key)
 	}
 	return text, nil
+}
+
+// OwnCertificates returns the part of the item "certificates" that the operator has set, or nil.
+func OwnCertificates(item []byte) ([]byte, error) {
+	return slices.DeleteFunc(parseBundle(item), certificate.managed).encode()
+}
+
+// WithOwnCertificates replaces that part, and keeps what the keepers have obtained. As in install, a certificate
+// without other names than the managed ones is left out. same reports whether the item already has that part.
+func WithOwnCertificates(item, own []byte) (next []byte, same bool, err error) {
+	managed := slices.DeleteFunc(parseBundle(item), func(c certificate) bool { return !c.managed() })
+	renewed := func(name string) bool {
+		return slices.ContainsFunc(managed, func(c certificate) bool { return slices.Contains(c.Names, name) })
+	}
+	wanted := slices.DeleteFunc(parseBundle(own), func(c certificate) bool { return c.hasOnly(renewed) })
+	before, err1 := OwnCertificates(item)
+	after, err2 := wanted.encode()
+	next, err = append(wanted, managed...).encode()
+	return next, bytes.Equal(before, after), errors.Join(err, err1, err2)
 }

@@ -140,6 +140,7 @@ func (s *Server) routes() []route {
 		{"GET", "/v1/knobs/{name}/explain", read, s.linear(s.explain)},
 		{"GET", "/v1/config", read, s.linear(s.config)},
 		{"GET", "/v1/config/documents/{id}", read, s.linear(s.document)},
+		{"GET", "/v1/config/documents/{id}/template", read, s.linear(s.template)},
 		{"POST", "/v1/config/documents", admin, taking(s, s.putDocument)},
 		{"POST", "/v1/domains", admin, taking(s, s.changeDomains)},
 		{"POST", "/v1/config/export", admin, taking(s, s.exportDocuments)},

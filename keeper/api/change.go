@@ -96,7 +96,7 @@ func (s *Server) txn(ctx context.Context, r *http.Request, who identity, b *keep
 	if err != nil {
 		return nil, err
 	}
-	answer.TokenChanges = withoutHashes(b.Tokens)
+	s.describeTokens(answer, b.Tokens)
 	if !b.DryRun {
 		s.tokensChanged(ctx, who, b.Tokens)
 	}
@@ -167,6 +167,9 @@ func (s *Server) startRollout(ctx context.Context, r *http.Request, who identity
 		if earlier.Who == who.Who && nodes.IsPlanOf(earlier.Steps, b.Steps) {
 			answer, err = start(earlier.Steps)
 		}
+	}
+	if err == nil {
+		s.describeTokens(answer, b.Tokens)
 	}
 	return answer, err
 }

@@ -69,6 +69,18 @@ func (s *Server) describe(d *keeperapi.Document, against string) (*keeperapi.Doc
 }
 
 func (s *Server) putDocument(ctx context.Context, _ *http.Request, who identity, b *keeperapi.DocumentRequest) (any, error) {
+	if b.Template {
+		content, same, err := s.complete(b)
+		switch {
+		case err != nil:
+			return nil, refuse(keeperapi.CodeSyntax, "%s", err)
+		case same:
+			return &keeperapi.DocumentInfo{ID: b.Against, Item: b.Item}, nil
+		case content == nil:
+			return &keeperapi.DocumentInfo{Item: b.Item}, nil
+		}
+		b.Content = content
+	}
 	if b.ID == "" { // a document from a backup must keep its bytes
 		text, err := configitem.Check(b.Item, b.Content)
 		if err != nil {

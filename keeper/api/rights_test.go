@@ -32,7 +32,7 @@ func TestRightsOfEveryRoute(t *testing.T) {
 		"read operate admin": {"GET /metrics", "GET /v1/status", "GET /v1/where", "GET /v1/whoami", "GET /v1/placement", "GET /v1/stores", "GET /v1/knobs", "GET /v1/knobs/{name}",
 			"GET /v1/knobs/{name}/history", "GET /v1/knobs/{name}/explain", "GET /v1/freezes", "GET /v1/rollouts", "GET /v1/rollouts/{id}",
 			"GET /v1/nodes", "GET /v1/stopped", "GET /v1/nodes/{id}/knobs", "GET /v1/audit", "GET /v1/timeline", "GET /v1/limits", "GET /v1/watch", "GET /v1/trust",
-			"GET /v1/config", "GET /v1/config/documents/{id}"},
+			"GET /v1/config", "GET /v1/config/documents/{id}", "GET /v1/config/documents/{id}/template"},
 		"operate admin": {"GET /v1/session", "POST /v1/txn", "POST /v1/rollback", "POST /v1/undo", "POST /v1/freeze", "POST /v1/rollouts",
 			"POST /v1/rollouts/{id}/advance", "POST /v1/rollouts/{id}/abort", "DELETE /v1/nodes/{id}"},
 		"admin": {"GET /v1/tokens", "POST /v1/tokens", "PUT /v1/limits", "POST /v1/placement", "POST /v1/stores", "GET /v1/backup", "GET /v1/export", "POST /v1/restore", "DELETE /v1/members/{id}",

@@ -5,7 +5,6 @@ import (
 	"context"
 	"fmt"
 	"net/http"
-	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/keeper/state"
@@ -32,35 +31,4 @@ func (s *Server) undo(ctx context.Context, r *http.Request, who identity, b *kee
 	}
 	txn.IfRev = cmp.Or(b.IfRev, txn.IfRev)
 	return s.txn(ctx, r, who, &keeperapi.TxnRequest{Txn: txn, Ask: b.Ask, Intended: true})
-}
-
-func mayChangeTokens(who identity, tokens []keeperapi.TokenSet) error {
-	if len(tokens) > 0 && !who.Role.Allows(keeperapi.RoleAdmin) {
-		return refuse(keeperapi.CodeRole, "%s has role %s, but changing API tokens needs admin", who.Who, who.Role)
-	}
-	return nil
-}
-
-func withoutHashes(tokens []keeperapi.TokenSet) []keeperapi.TokenSet {
-	tokens = slices.Clone(tokens)
-	for i := range tokens {
-		tokens[i].Hash = ""
-	}
-	return tokens
-}
-
-// tokensChanged follows up on the tokens with which a node can no longer open its session.
-func (s *Server) tokensChanged(ctx context.Context, who identity, tokens []keeperapi.TokenSet) {
-	for _, t := range tokens {
-		if t.Remove || !t.Role.Allows(keeperapi.RoleOperate) {
-			s.tokenRemoved(ctx, who, t.Name)
-		}
-	}
-}
-
-// RolloutMoved follows up on the tokens of a rollout, if it is done.
-func (s *Server) RolloutMoved(ctx context.Context, id string) {
-	if r, _ := s.cfg.State.Rollout(id); r.Phase == keeperapi.PhaseDone {
-		s.tokensChanged(ctx, identity{Who: r.Who}, r.Tokens)
-	}
 }

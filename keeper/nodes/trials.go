@@ -9,6 +9,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/diagnosis/canary"
+	"github.com/pushfleet/pushfleet/internal/diagnosis/chance"
 )
 
 // aftermathMS is for how long the users of an undone rollout may still count as hurt.
@@ -68,7 +69,7 @@ func (t *trial) assumeReference(node string, now Seen, age keeperapi.Time) {
 	}
 	before := slices.Clone(now.Harms)
 	for i := range before {
-		before[i].Part, before[i].Incident = 0, false
+		before[i] = keeperapi.Harm{Kind: before[i].Kind, App: before[i].App, Share: chance.Share{Of: before[i].Of}}
 	}
 	t.before[node] = before
 	t.problems[node] = slices.DeleteFunc(slices.Clone(now.Problems), func(p keeperapi.Problem) bool { return p.Seconds*1000 <= float64(age) })

@@ -42,7 +42,7 @@ func TestNewLeaderDoesNotTakeARolloutsHarmForUsual(t *testing.T) {
 		all.lead(8)
 		r := keeperapi.Rollout{ID: "ro7", Revision: 7, Phase: keeperapi.PhaseRunning, Nodes: []string{"a"}}
 		report := func(hurt float64) Seen {
-			return Seen{Reported: true, Harms: []keeperapi.Harm{{Kind: keeperapi.HarmUnserved, Share: chance.Share{Part: hurt, Of: 100}}}}
+			return Seen{Reported: true, Harms: []keeperapi.Harm{{Kind: keeperapi.HarmUnserved, Share: chance.Share{Part: hurt, Of: 100}, Usual: hurt / 100}}}
 		}
 		judge := func(seen map[string]Seen) look {
 			l := look{now: 1000, rollout: r, reached: []reached{{id: "a", connected: true, applied: true}}}

@@ -4,6 +4,7 @@ package e2e
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -40,6 +41,7 @@ type nodeOptions struct {
 	knobs  []string // NAME=VALUE
 	port   string   // of clients; "" is the kernel's choice
 	name   string   // of the node; "" is e2e
+	keeper string   // its address; "" is off
 	flags  []string // further ones
 }
 
@@ -58,7 +60,7 @@ func startNode(t *testing.T, o nodeOptions) *node {
 	}
 	n := &node{admin: filepath.Join(dir, "admin.sock"), alone: o.alone}
 	args := append(o.before, o.pushd, "--listen", "127.0.0.1:"+o.port, "--private", "127.0.0.1:0", "--admin-socket", n.admin, "--state-dir", dir,
-		"--node-name", o.name, "--log-format", "json", "--keeper", "off", "--knob", "drain.window=0s",
+		"--node-name", o.name, "--log-format", "json", "--keeper", cmp.Or(o.keeper, "off"), "--knob", "drain.window=0s",
 		"--knob", "publish.inbox_wait=30s") // loops may be slow, and what is delivered is counted
 	args = append(args, o.flags...)
 	for _, k := range o.knobs {

@@ -1,6 +1,7 @@
 package experiment
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -44,6 +45,11 @@ func classOf(name string) *knobClass {
 		}
 	}
 	return nil
+}
+
+// ShadowLacks returns what a shadow would need to exercise a knob, or "".
+func ShadowLacks(knob string) string {
+	return cmp.Or(classOf(knob), &knobClass{lacks: "a pushctl that knows the knob"}).lacks
 }
 
 // unexercised says why an experiment cannot pass the settings, or returns "". load is the percentage of production's

@@ -18,7 +18,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/text/textfile"
 	"github.com/pushfleet/pushfleet/internal/text/textlist"
 	"github.com/pushfleet/pushfleet/pushctl/app"
-	"github.com/pushfleet/pushfleet/pushctl/table"
 )
 
 // Config reads and changes the configuration that the keepers distribute.
@@ -29,11 +28,12 @@ func Config(e *app.Env) *cli.Command {
 	}
 	return &cli.Command{
 		Name: "config", Category: "change", Usage: "distribute certificates, keys and other configuration",
-		UsageText: "pushctl config set|get|diff|history|rollback|unset",
+		UsageText: "pushctl config export|set|get|diff|history|rollback|unset|schema",
 		Description: "The keepers store the following configuration items, and the nodes apply them without a restart. Secrets are never shown in the output of any command.\n\n" + items.String() + `
+  pushctl config export > fleet.toml
   pushctl config set certificates fullchain.pem privkey.pem
   pushctl config get`,
-		Subcommands: []*cli.Command{configSetCommand(e), configGetCommand(e), configDiffCommand(e), configHistoryCommand(e),
+		Subcommands: []*cli.Command{configExportCommand(e), configSchemaCommand(e), configSetCommand(e), configGetCommand(e), configDiffCommand(e), configHistoryCommand(e),
 			configRollbackCommand(e), configUnsetCommand(e)},
 	}
 }
@@ -50,7 +50,7 @@ func itemArg(c *cli.Context) (configitem.Item, error) {
 // readDocument joins the files, of which - is the standard input.
 func readDocument(f *app.Fleet, item configitem.Item, files []string) (keeperapi.Document, error) {
 	d := keeperapi.Document{Item: item.Name}
-	if len(files) > 1 && !item.PEM {
+	if len(files) > 1 && item.Form != configitem.FormPEM {
 		return d, app.Usagef("%s takes one file, not %d", item.Name, len(files))
 	}
 	for i, name := range files {
@@ -100,11 +100,8 @@ A guard is a health condition that you give with --guard. It is checked until th
 			onFlag(),
 			&cli.BoolFlag{Name: "merge", Usage: "for the item \"settings\": keep the fleet's values of the keys that FILE does not have"},
 			&cli.BoolFlag{Name: "force", Usage: "for the item \"settings\": remove the settings and list entries that FILE does not have"},
-		}, rolloutFlags(), []cli.Flag{
-			&cli.BoolFlag{Name: "now", Usage: "make an emergency change without asking the nodes to check it, even if the item is frozen or being rolled out; requires --all and --why"},
-			&cli.BoolFlag{Name: "all", Usage: "with --now: change all nodes at once"},
-		}, changeFlags()),
-		Action: e.OnFleet(2, -1, keeperapi.RoleAdmin, awaitingSettings(configSet)),
+		}, rolloutFlags(), emergencyFlags(), changeFlags()),
+		Action: e.OnFleet(2, -1, keeperapi.RoleAdmin, configSet),
 	}
 }
 
@@ -113,25 +110,21 @@ func configSet(f *app.Fleet, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	guard, plan := strings.TrimSpace(c.String("guard")), c.String("plan")
-	if guard != "" {
-		plan = cmp.Or(plan, keeperapi.StepAll)
-	}
-	ask, err := askOf(c)
-	if err = cmp.Or(err, checkSet(c, plan)); err != nil {
+	ch, err := newChange(f, c)
+	if err != nil {
 		return err
 	}
 	d, err := readDocument(f, item, c.Args().Tail())
 	if err != nil {
 		return err
 	}
-	revision := ifRev(c)
+	ch.IfRev = ifRev(c)
 	if c.Bool("merge") {
 		last, err := mergeSettings(c.Context, f, &d)
 		if err != nil {
 			return err
 		}
-		revision = cmp.Or(revision, &last)
+		ch.IfRev = cmp.Or(ch.IfRev, &last)
 	}
 	where, err := scopes(f, c)
 	if err != nil {
@@ -146,18 +139,10 @@ func configSet(f *app.Fleet, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	if f.ForPeople() {
-		fmt.Fprintln(f.Out, strings.Join(table.Document(info, f.Wide()), "\n"))
-	}
-	var changes []keeperapi.Assign
 	for _, scope := range where {
-		changes = append(changes, keeperapi.Assign{Knob: item.Knob(), Scope: scope, Value: info.ID})
+		ch.Changes = append(ch.Changes, keeperapi.Assign{Knob: item.Knob(), Scope: scope, Value: info.ID})
 	}
-	if plan != "" {
-		return startRollout(f, c.Context, rolloutOf(c, plan, changes, revision), ask, c.Bool("no-wait"))
-	}
-	a, err := commitTxn(c, f, keeperapi.Txn{Changes: changes, IfRev: revision, NowAll: c.Bool("now")}, ask)
-	return answer(f, a, err, "")
+	return ch.submit(f, c)
 }
 
 // mergeSettings adds the fleet's other settings to d, and returns the revision of their last change.
@@ -199,10 +184,7 @@ func configRollbackCommand(e *app.Env) *cli.Command {
 
   pushctl config rollback certificates
   pushctl config rollback apps r418`,
-		Flags: append([]cli.Flag{
-			&cli.BoolFlag{Name: "now", Usage: "make an emergency change without asking the nodes to check it, even if the item is frozen or being rolled out; requires --all and --why"},
-			&cli.BoolFlag{Name: "all", Usage: "with --now: change all nodes at once"},
-		}, changeFlags()...),
+		Flags:  append(emergencyFlags(), changeFlags()...),
 		Action: e.OnFleet(1, 2, keeperapi.RoleAdmin, awaitingSettings(configRollback)),
 	}
 }

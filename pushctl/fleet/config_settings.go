@@ -20,18 +20,26 @@ import (
 // settingsWait is how long a command waits by default for the nodes, which take turns, to switch to new settings.
 const settingsWait = 2 * time.Minute
 
-// awaitingSettings makes a change of the item "settings" return only when the nodes serve with it.
+// awaitingSettings is awaitSettingsOf for a command whose first argument is an item.
 func awaitingSettings(change func(*app.Fleet, *cli.Context) error) func(*app.Fleet, *cli.Context) error {
 	return func(f *app.Fleet, c *cli.Context) error {
-		wait := settingsWait
-		if c.IsSet("wait") {
-			wait = c.Duration("wait")
-		}
-		if err := change(f, c); err != nil || c.Args().First() != configitem.Settings || c.Bool("dry-run") || c.Bool("no-wait") || wait == 0 {
+		if err := change(f, c); err != nil {
 			return err
 		}
-		return awaitSettings(c.Context, f, time.Now().Add(wait))
+		return awaitSettingsOf(f, c, []string{keeperapi.ConfigPrefix + c.Args().First()}, keeperapi.Ask{DryRun: c.Bool("dry-run")})
 	}
+}
+
+// awaitSettingsOf makes a change of the item "settings" return only when the nodes serve with it.
+func awaitSettingsOf(f *app.Fleet, c *cli.Context, knobs []string, ask keeperapi.Ask) error {
+	wait := settingsWait
+	if c.IsSet("wait") {
+		wait = c.Duration("wait")
+	}
+	if !slices.Contains(knobs, keeperapi.ConfigPrefix+configitem.Settings) || ask.DryRun || c.Bool("no-wait") || wait == 0 {
+		return nil
+	}
+	return awaitSettings(c.Context, f, time.Now().Add(wait))
 }
 
 // checkKeepsSettings refuses a document that removes a setting from one of the scopes. With merge, the file names the keys

@@ -91,7 +91,7 @@ func keeperRestore(f *app.Fleet, c *cli.Context) error {
 	if err := file.uploadConfig(f, c); err != nil {
 		return err
 	}
-	a, err := previewed(c.Context, f, ask, func(ask keeperapi.Ask) (*keeperapi.Answer, error) {
+	a, err := previewed(f, false, ask, func(ask keeperapi.Ask) (*keeperapi.Answer, error) {
 		return f.Restore(c.Context, keeperapi.RestoreRequest{Backup: file.Backup, Ask: ask})
 	})
 	if err == nil {

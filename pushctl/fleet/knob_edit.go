@@ -2,6 +2,7 @@ package fleet
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -16,6 +17,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/text/textfile"
 	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/fleetfile"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 	"github.com/urfave/cli/v2"
 )
@@ -39,24 +41,26 @@ func knobEdit(f *app.Fleet, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	ks, err := f.Knobs(c.Context, f.Read)
+	s, err := fleetfile.ReadKnobs(c.Context, f.Client, f.Read)
 	if err != nil {
 		return err
 	}
-	last := lastChange(ks)
-	ks = slices.DeleteFunc(ks, func(k keeperapi.KnobInfo) bool { return !strings.Contains(k.Name, c.Args().First()) })
-	if len(ks) == 0 {
+	shown := func(k keeperapi.KnobInfo) bool { return strings.Contains(k.Name, c.Args().First()) }
+	d := &draft{Fleet: f, state: s}
+	for i, k := range s.Knobs {
+		if shown(k) {
+			d.shown = append(d.shown, k)
+		} else { // so that it does not count as deleted
+			s.Knobs[i].Values = nil
+		}
+	}
+	if len(d.shown) == 0 {
 		return app.Usagef("knob edit: no knob name contains %q: see pushctl knob list", c.Args().First())
 	}
-	d := &draft{Fleet: f, ks: ks, have: lasting(ks)}
 	if err := d.open(c.Context); err != nil {
 		return err
 	}
-	if d.text == d.before {
-		d.forget()
-		return unchanged(f, last)
-	}
-	err = d.commit(c, last, ask)
+	err = d.commit(c, ask)
 	// Committed, though not yet applied everywhere: the text has done its work.
 	if err == nil || app.ExitCode(err) == app.ExitPartial {
 		d.forget()
@@ -68,11 +72,10 @@ func knobEdit(f *app.Fleet, c *cli.Context) error {
 // draft is the text in the editor and where it lies.
 type draft struct {
 	*app.Fleet
-	ks     []keeperapi.KnobInfo
-	have   knobFile
-	dir    string
-	before string
-	text   string
+	state *fleetfile.State
+	shown []keeperapi.KnobInfo
+	dir   string
+	text  string
 }
 
 func (d *draft) path() string { return filepath.Join(d.dir, "knobs.toml") }
@@ -83,8 +86,7 @@ func (d *draft) open(ctx context.Context) error {
 	if d.dir, err = os.MkdirTemp("", "pushctl-"); err != nil {
 		return err
 	}
-	d.before = editText(d.ks, d.have, d.Now)
-	if err := os.WriteFile(d.path(), []byte(d.before), 0o600); err != nil {
+	if err := os.WriteFile(d.path(), []byte(editText(d.shown, d.Now())), 0o600); err != nil {
 		d.forget()
 		return err
 	}
@@ -136,40 +138,26 @@ func (d *draft) kept(ctx context.Context, err error) error {
 }
 
 // commit puts what changed in force.
-func (d *draft) commit(c *cli.Context, last uint64, ask keeperapi.Ask) error {
-	want, err := decodeKnobs(d.text)
+func (d *draft) commit(c *cli.Context, ask keeperapi.Ask) error {
+	ch, want := change{ask: ask}, fleetfile.File{}
+	err := want.Overlay(filepath.Base(d.path()), []byte(d.text))
+	if err == nil {
+		ch.file, err = fleetfile.Compare(d.state, want, fleetfile.Options{Prune: true})
+	}
+	if err == nil && len(ch.file.Knobs) > 0 && ask.Why == "" && !ask.DryRun {
+		ch.ask.Why, err = d.reason(ch.file.Knobs)
+	}
 	if err != nil {
 		return err
 	}
-	as := d.have.changes(want, true)
-	if err := errors.Join(notByAccident(want, as), fewEnough(as)); err != nil {
-		return err
-	}
-	if len(as) == 0 {
-		return unchanged(d.Fleet, last)
-	}
-	if d.ForPeople() {
-		for _, l := range table.Deltas("change", deltasOf(as, d.have, d.ks), d.Style) {
-			fmt.Fprintln(d.Out, l)
-		}
-	}
-	if ask.Why == "" && !ask.DryRun {
-		if ask.Why, err = d.reason(); err != nil {
-			return err
-		}
-	}
-	t := keeperapi.Txn{Changes: as, IfRev: &last}
-	if given := ifRev(c); given != nil {
-		t.IfRev = given
-	}
-	a, err := app.AskWithNode(c.Context, d.Fleet, func() (*keeperapi.Answer, error) {
-		return d.Txn(c.Context, keeperapi.TxnRequest{Txn: t, Ask: ask})
-	})
-	return answer(d.Fleet, a, err, "")
+	return ch.apply(d.Fleet, c)
 }
 
 // reason asks why; without a reason nothing is done.
-func (d *draft) reason() (string, error) {
+func (d *draft) reason(changes []keeperapi.Assign) (string, error) {
+	for _, a := range changes {
+		fmt.Fprintln(d.Err, table.Safe(fleetfile.Place(a.Scope, a.Knob)+" → "+cmp.Or(a.Value, "unset")))
+	}
 	fmt.Fprint(d.Err, "reason (leave empty to cancel): ")
 	line, err := bufio.NewReader(d.In).ReadString('\n')
 	if err != nil && !errors.Is(err, io.EOF) {
@@ -183,29 +171,30 @@ func (d *draft) reason() (string, error) {
 
 // editText is what the editor shows: under [fleet] every knob, those that
 // nobody has set behind a #, then the other scopes.
-func editText(ks []keeperapi.KnobInfo, have knobFile, now func() time.Time) string {
+func editText(ks []keeperapi.KnobInfo, now time.Time) string {
+	have := (&fleetfile.State{Knobs: ks}).File()
 	var b strings.Builder
 	b.WriteString(`# Knob values by scope. Change, add or delete lines; the saved file is applied as
 # one transaction. Deleting a line unsets its value. An unchanged file does nothing.
 # Other scopes: ["app=shop"] for a label, ["node=gw-3"] for one node.
 `)
-	scopes := have.scopes()
+	scopes := have.Scopes()
 	if !slices.Contains(scopes, keeperapi.Fleet) {
 		scopes = append([]keeperapi.Scope{keeperapi.Fleet}, scopes...)
 	}
 	names := app.KnobNames(ks)
 	slices.Sort(names)
 	for _, s := range scopes {
-		fmt.Fprintf(&b, "\n[%s]\n", tomlKey(string(s)))
+		fmt.Fprintf(&b, "\n[%s]\n", fleetfile.Key(string(s)))
 		for i := range ks {
-			editKnob(&b, &ks[i], s, have, names, now())
+			editKnob(&b, &ks[i], s, have, names, now)
 		}
 	}
 	return b.String()
 }
 
 // editKnob writes one knob of one scope with its comments.
-func editKnob(b *strings.Builder, k *keeperapi.KnobInfo, s keeperapi.Scope, have knobFile, names []string, now time.Time) {
+func editKnob(b *strings.Builder, k *keeperapi.KnobInfo, s keeperapi.Scope, have fleetfile.File, names []string, now time.Time) {
 	value, set := have[s][k.Name]
 	if !set && s != keeperapi.Fleet {
 		return
@@ -225,8 +214,8 @@ func editKnob(b *strings.Builder, k *keeperapi.KnobInfo, s keeperapi.Scope, have
 		}
 	}
 	if !set {
-		value = k.Default
+		value = fleetfile.KnobEntry(&k.Decl, k.Default)
 		b.WriteString("# ")
 	}
-	fmt.Fprintf(b, "%s = %s\n", knobKey(k.Name, names), tomlValue(value))
+	fmt.Fprintf(b, "%s = %s\n", fleetfile.KnobKey(k.Name, names), value.Literal())
 }

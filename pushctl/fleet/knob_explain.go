@@ -13,6 +13,8 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/config/configitem"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/table"
 )
@@ -28,7 +30,7 @@ func knobExplainCommand(e *app.Env) *cli.Command {
 		UsageText: "pushctl knob explain [NAME] [--node NODE] [--local]",
 		Description: `Without NAME, the command lists the start settings and knobs that are not at their default, each with its value in effect, its source and the values that it overrides. "-o wide" and "-o json" list all. From highest to lowest priority, the sources are a knob or item of the keepers, a flag, a variable (from /etc/default/pushd), the item "settings", the configuration file and the default.
 
-If NAME is a knob, the command also shows its value in each scope. From highest to lowest priority, the scopes are "canary" (a running rollout), "node", "group" (nodes with a label; the newest value applies) and "fleet".
+NAME is a knob, an item, or the key, flag or variable of a start setting. For a knob or an item, the command also shows its value in each scope. From highest to lowest priority, the scopes are "canary" (a running rollout), "node", "group" (nodes with a label; the newest value applies) and "fleet".
 
   pushctl knob explain
   pushctl knob explain listen_tls
@@ -52,7 +54,11 @@ If NAME is a knob, the command also shows its value in each scope. From highest 
 }
 
 func knobExplain(f *app.Fleet, c *cli.Context) error {
-	err := explainScopes(f, c)
+	name := c.Args().First()
+	if item := keeperapi.ConfigPrefix + name; configitem.IsKnob(item) && declared(name) == nil {
+		name = item
+	}
+	err := explainScopes(f, c, name)
 	refusal, ok := errors.AsType[*keeperapi.Error](err)
 	if !ok || refusal.Code != keeperapi.CodeUnknownKnob {
 		return err
@@ -74,15 +80,15 @@ type explained struct {
 	InEffect *pushdapi.Setting `json:"in_effect,omitempty"` // nil if the node has not responded
 }
 
-func explainScopes(f *app.Fleet, c *cli.Context) error {
-	name, node := c.Args().First(), c.String("node")
+func explainScopes(f *app.Fleet, c *cli.Context, name string) error {
+	node := c.String("node")
 	if node == "" {
 		nodes, err := f.Nodes(c.Context, f.Read)
 		if err != nil {
 			return err
 		}
 		if len(nodes) != 1 {
-			return fleetKnobGet(f, c)
+			return printKnob(f, c, name)
 		}
 		node = nodes[0].ID
 	}
@@ -120,17 +126,35 @@ func explainSettings(o *app.Options, c *cli.Context) error {
 	return cmp.Or(printSettings(o, rows, name != "" || o.Wide()), err)
 }
 
+// printSettings begins with the declaration if the rows are those of one start setting.
 func printSettings(o *app.Options, rows []table.SettingRow, withDefaults bool) error {
-	return o.Print(app.Rows(rows, func() []string { return table.Settings(rows, withDefaults, o.Style) }))
+	return o.Print(app.Rows(rows, func() (lines []string) {
+		if k := nodeconfig.Find(rows[0].Name); k != nil && k.Name == rows[len(rows)-1].Name {
+			lines = table.Declaration(k)
+		}
+		return append(lines, table.Settings(rows, withDefaults, o.Style)...)
+	}))
 }
 
-// spelling is the same for a key, its flag and its variable: listen_tls, listen-tls and PUSHD_LISTEN_TLS.
+// declared returns the start setting that has a key, flag or variable, such as auth.mode, auth or PUSHD_AUTH, or nil.
+func declared(name string) *nodeconfig.Key {
+	for _, k := range nodeconfig.Keys() {
+		if spelling(name) == spelling(k.Name) || spelling(name) == spelling(k.Flag) {
+			return &k
+		}
+	}
+	return nil
+}
+
 func spelling(name string) string {
-	return strings.NewReplacer(".", "_", "-", "_").Replace(strings.TrimPrefix(strings.ToLower(name), "pushd_"))
+	return strings.NewReplacer(".", "_", "-", "_").Replace(strings.TrimPrefix(strings.TrimLeft(strings.ToLower(name), "-"), "pushd_"))
 }
 
 // settingRows asks one node, or all selected nodes, for one setting or all. It can return rows and an error.
 func settingRows(ctx context.Context, o *app.Options, node, name string) ([]table.SettingRow, error) {
+	if k := declared(name); k != nil {
+		name = k.Name
+	}
 	nodes, err := o.NearestClients(ctx)
 	if err == nil {
 		nodes, err = app.Called(ctx, nodes, node)

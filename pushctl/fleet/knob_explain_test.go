@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 )
@@ -32,13 +33,19 @@ func TestExplainAsksTheNodes(t *testing.T) {
 	f("knob set conns.max 77 --wait 1m", 0, "")
 	f("config set token_secret - --wait 1m", 0, "")
 	f("knob explain", 0, `(?s)hs256_secret_file on test\n  in effect  doc-\w+ +item token_secret\n.*conns.max on test\n  in effect  77 +knob fleet r\d+\n  overrides .* default\n.*more have their default`)
-	f("knob explain auth.mode", 0, `^auth.mode on all 2 nodes\n  in effect  none +default\n$`)
+	f("knob explain auth.mode", 0, `(?s)^client authentication: .*  set with   auth.mode, --auth or PUSHD_AUTH\n  applies    when the node starts or is reloaded\nauth.mode on all 2 nodes\n  in effect  none +default\n$`)
 	f("knob explain node_name --node other --local -o json", 0, `(?s)^\[\s+\{\s+"node": "other",\s+"name": "node_name",\s+"value": "other",[^{]*\}\s+\]`)
 	f("knob explain conns.max --local --node test -o csv", 0, `test,conns.max,77,knob,fleet r`)
 	f("knob explain conns.max -o json", 0, `"winner": "fleet"`)
 	f("knob explain conns.max -o csv", 0, `^node,knob,value,winner,`)
-	f("knob explain listen-tls", 0, `^listen_tls on `)
-	f("knob explain PUSHD_CORS_ALLOW_ORIGINS", 0, `^cors.allow_origins on `)
+	f("knob explain listen-tls", 0, `applies    live.*\nlisten_tls on `)
+	f("knob explain PUSHD_CORS_ALLOW_ORIGINS", 0, `\ncors.allow_origins on `)
+	f("knob explain token_secret", 0, `config.token_secret`)
+	for _, k := range nodeconfig.Keys() {
+		for _, name := range []string{k.Name, k.Flag, k.Variable("pushd")} {
+			f("knob explain "+name, 0, regexp.QuoteMeta(k.Name)+`(?s).*in effect `)
+		}
+	}
 	f("knob explain conns.maxx", app.ExitFailed, "did you mean conns.max")
 	f("knob explain nothing --local", app.ExitFailed, "there is no setting")
 }

@@ -98,10 +98,7 @@ func knobRollbackCommand(e *app.Env) *cli.Command {
 
   pushctl knob rollback 418
   pushctl knob rollback r418 queue.messages_max --dry-run`,
-		Flags: append([]cli.Flag{
-			&cli.BoolFlag{Name: "now", Usage: "make an emergency change, even if a setting is frozen or being rolled out; requires --all and --why"},
-			&cli.BoolFlag{Name: "all", Usage: "with --now: change all nodes at once"},
-		}, changeFlags()...),
+		Flags:        append(emergencyFlags(), changeFlags()...),
 		BashComplete: app.Completes(typedKnobs(1, 1000)),
 		Action:       e.OnFleet(1, -1, keeperapi.RoleOperate, knobRollback),
 	}

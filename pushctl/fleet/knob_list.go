@@ -69,8 +69,10 @@ func knobGetCommand(e *app.Env) *cli.Command {
 	}
 }
 
-func fleetKnobGet(f *app.Fleet, c *cli.Context) error {
-	k, err := f.Knob(c.Context, c.Args().First(), f.Read)
+func fleetKnobGet(f *app.Fleet, c *cli.Context) error { return printKnob(f, c, c.Args().First()) }
+
+func printKnob(f *app.Fleet, c *cli.Context, name string) error {
+	k, err := f.Knob(c.Context, name, f.Read)
 	if err != nil {
 		return err
 	}

@@ -119,38 +119,3 @@ func moveBy(move mover, done string) func(*app.Fleet, *cli.Context, string) erro
 		return lagging(a)
 	}
 }
-
-// startRollout begins a rollout and shows how it goes on.
-func startRollout(f *app.Fleet, ctx context.Context, r keeperapi.RolloutStart, ask keeperapi.Ask, noWait bool) error {
-	ask.WaitMS = 0 // the screen shows how the nodes follow
-	start := func(ask keeperapi.Ask) (*keeperapi.Answer, error) {
-		return f.StartRollout(ctx, keeperapi.RolloutRequest{RolloutStart: r, Ask: ask})
-	}
-	a, err := changeKnobs(ctx, f, knobsOf(r.Changes), ask, start)
-	if err != nil {
-		return err
-	}
-	if ask.DryRun || noWait {
-		return answer(f, a, nil, rolloutTerms(a, &r, f))
-	}
-	if f.ForPeople() {
-		for _, l := range table.Answer(a, rolloutTerms(a, &r, f), f.Wide(), f.Style) {
-			fmt.Fprintln(f.Out, l)
-		}
-	}
-	restart := func() (string, error) {
-		a, err := start(ask)
-		if err != nil {
-			return "", err
-		}
-		return a.Rollout, nil
-	}
-	if r.IfRev != nil { // the first attempt has changed the revision
-		restart = nil
-	}
-	return follow(f, ctx, a.Rollout, false, restart)
-}
-
-func rolloutTerms(a *keeperapi.Answer, r *keeperapi.RolloutStart, f *app.Fleet) string {
-	return table.RolloutTerms(a.Rollout, r, f.Now())
-}

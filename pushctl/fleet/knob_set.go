@@ -38,11 +38,7 @@ A guard is a health condition that each node checks against its own metrics. The
 		Flags: slices.Concat([]cli.Flag{
 			onFlag(),
 			&cli.GenericFlag{Name: "for", Usage: "revert after `TIME`, even if all keepers are down", Value: &app.Span{}},
-		}, rolloutFlags(), []cli.Flag{
-			&cli.BoolFlag{Name: "now", Usage: "make an emergency change, even if a setting is frozen or being rolled out; requires --all and --why"},
-			&cli.BoolFlag{Name: "all", Usage: "with --now: change all nodes at once"},
-			localFlag(),
-		}, changeFlags()),
+		}, rolloutFlags(), emergencyFlags(), []cli.Flag{localFlag()}, changeFlags()),
 		BashComplete: app.Completes(typedSettings),
 		Action:       fleetOrLocal(e, 1, -1, keeperapi.RoleOperate, fleetKnobSet, localKnobSet),
 	}
@@ -61,7 +57,7 @@ func changeFlags() []cli.Flag {
 
 // askOf reads the flags that are about how to change, not what.
 func askOf(c *cli.Context) (keeperapi.Ask, error) {
-	a := keeperapi.Ask{Why: strings.TrimSpace(c.String("why")), DryRun: c.Bool("dry-run")}
+	a := keeperapi.Ask{Why: strings.TrimSpace(c.String("why")), DryRun: c.Bool("dry-run") || c.Bool("check")}
 	wait := c.Duration("wait")
 	if wait < 0 || wait > keeperapi.WaitMaxMS*time.Millisecond {
 		return a, app.Usagef("--wait %s: expected 0s to %s", wait, keeperapi.WaitMaxMS*time.Millisecond)
@@ -148,15 +144,9 @@ func fleetKnobSet(f *app.Fleet, c *cli.Context) error {
 	if err != nil {
 		return err
 	}
-	last, guard := c.Generic("for").(*app.Span).D, strings.TrimSpace(c.String("guard"))
-	if plan := c.String("plan"); plan != "" {
-		start := rolloutOf(c, plan, as, ifRev(c))
-		start.ForMS = last.Milliseconds()
-		return startRollout(f, c.Context, start, ask, c.Bool("no-wait"))
-	}
-	t := keeperapi.Txn{Changes: as, ForMS: last.Milliseconds(), Guard: guard, IfRev: ifRev(c), NowAll: c.Bool("now")}
-	a, err := commitTxn(c, f, t, ask)
-	return answer(f, a, err, table.Terms(last, guard, f.Now()))
+	ch := change{steps: c.String("plan"), ask: ask, Txn: keeperapi.Txn{Changes: as, IfRev: ifRev(c), NowAll: c.Bool("now"),
+		ForMS: c.Generic("for").(*app.Span).D.Milliseconds(), Guard: strings.TrimSpace(c.String("guard"))}}
+	return ch.submit(f, c)
 }
 
 // breakGlass notes that the command takes more than turning knobs does.
@@ -195,6 +185,9 @@ func lagging(a *keeperapi.Answer) error {
 		if !slices.Contains(undo, d.Knob) {
 			undo = append(undo, d.Knob)
 		}
+	}
+	if len(a.TokenChanges) > 0 {
+		undo = []string{"pushctl apply --undo", table.Rev(a.Revision)}
 	}
 	err := fmt.Errorf("%s is committed, but %d of %s not applied it", table.Rev(p.Revision), p.Of-p.Applied, have(p.Of))
 	return app.Advise(app.Partial(err), "  check the nodes   pushctl nodes\n"+
@@ -284,7 +277,7 @@ func unset(f *app.Fleet, c *cli.Context, names []string) (*keeperapi.Answer, err
 			t.Changes = append(t.Changes, keeperapi.Assign{Knob: name, Scope: s, Unset: true})
 		}
 	}
-	return commitTxn(c, f, t, ask)
+	return changeKnobs(c.Context, f, names, false, ask, sendTxn(c, f, t))
 }
 
 // misnamed is about an unset that found nothing: keepers take any name, since

@@ -76,7 +76,7 @@ func somebodyIn(f *app.Fleet, s keeperapi.Scope, nodes []keeperapi.NodeInfo) err
 	}
 	letters := func(s string) string { return strings.Trim(s, "0123456789") }
 	if near := knob.Closest(string(s), known); near != "" && letters(near) != letters(string(s)) {
-		return app.Usagef("--on %s: no node has this label; did you mean %s? To set values for future nodes, use pushctl knob import", s, near)
+		return app.Usagef("--on %s: no node has this label; did you mean %s? To set values for future nodes, use pushctl apply", s, near)
 	}
 	fmt.Fprintf(f.Err, "no node has %s yet: the value will apply to nodes that join with it\n", table.Safe(string(s)))
 	return nil

@@ -28,6 +28,11 @@ func Answer(a *keeperapi.Answer, extra string, wide bool, st Style) []string {
 	} else {
 		lines = append(lines, deltas(rev, a.Changes, st)...)
 	}
+	return slices.Concat(lines, effects(a, extra, wide, st), undoItems(a))
+}
+
+// effects says how the nodes take a change.
+func effects(a *keeperapi.Answer, extra string, wide bool, st Style) (lines []string) {
 	if extra != "" {
 		lines = append(lines, Block(extra, strings.Repeat(" ", labelWidth))...)
 	}
@@ -44,7 +49,7 @@ func Answer(a *keeperapi.Answer, extra string, wide bool, st Style) []string {
 	if a.DryRun {
 		lines = append(lines, nodeDiffs(a, wide, st)...)
 	}
-	return append(lines, undoItems(a)...)
+	return lines
 }
 
 // Followed says how far nodes have come with a change, nothing when nobody
@@ -71,9 +76,6 @@ func outweighed(a *keeperapi.Answer) string {
 	return ""
 }
 
-// Deltas lists what changes in which scope, behind a word.
-func Deltas(word string, ds []keeperapi.Delta, st Style) []string { return deltas(word, ds, st) }
-
 // labelWidth is the width of the words before a line: pre-flight, applied.
 const labelWidth = 13
 
@@ -89,7 +91,7 @@ func deltas(rev string, ds []keeperapi.Delta, st Style) []string {
 	for i := range ds {
 		d := &ds[i]
 		first := Text{S: rev}
-		if i > 0 {
+		if i > 0 && rev != "~" { // a sign stands before each line of a plan
 			first.S = ""
 		}
 		row := []Text{first, {S: Safe(d.Knob)}, {S: deltaText(d)}}

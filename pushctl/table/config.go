@@ -74,11 +74,10 @@ func (d ConfigDiff) Lines() (lines []string) {
 	return lines
 }
 
-// ItemChanges lists the lines that a change removes from items and adds to them. It omits a first version, which
-// replaces nothing.
+// ItemChanges lists the lines that a change removes from items and adds to them.
 func ItemChanges(deltas []keeperapi.Delta, all bool) (lines []string) {
 	for _, d := range deltas {
-		if d.Item == nil || d.Scope == keeperapi.Fleet && !keeperapi.IsDocument(d.Knob, d.Old) {
+		if d.Item == nil {
 			continue
 		}
 		name := strings.TrimPrefix(d.Knob, keeperapi.ConfigPrefix)

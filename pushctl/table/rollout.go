@@ -150,6 +150,9 @@ func everybody(s keeperapi.Scope) string {
 }
 
 func assignments(r *keeperapi.Rollout) string {
+	if r.Changes != nil {
+		return units.Plural(int64(len(r.Changes)+len(r.Tokens)), "change")
+	}
 	var items []string
 	for _, k := range slices.Sorted(maps.Keys(r.Values)) {
 		items = append(items, Safe(k)+" "+value(r.Values[k]))

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
@@ -35,6 +36,15 @@ func Settings(rows []SettingRow, withDefaults bool, st Style) (lines []string) {
 		lines = append(lines, "", fmt.Sprintf("%d more have their default: pushctl knob explain -o wide", hidden))
 	}
 	return lines
+}
+
+// Declaration says what a start setting is, how to set it, and when a change applies.
+func Declaration(k *nodeconfig.Key) []string {
+	applies := "when the node starts or is reloaded"
+	if k.Live {
+		applies = "live, for the whole fleet with pushctl apply"
+	}
+	return append(Block(k.Help, ""), "  set with   "+k.Name+", --"+k.Flag+" or "+k.Variable("pushd"), "  applies    "+applies)
 }
 
 func settingLines(rows []SettingRow, st Style) (lines []string) {

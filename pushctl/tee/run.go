@@ -18,6 +18,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/api/teewire"
 	"github.com/pushfleet/pushfleet/internal/text/textfile"
+	"github.com/pushfleet/pushfleet/internal/text/units"
 	"github.com/pushfleet/pushfleet/pushctl/app"
 	"github.com/pushfleet/pushfleet/pushctl/experiment"
 	tee "github.com/pushfleet/pushfleet/pushctl/experiment/report"
@@ -31,8 +32,10 @@ const teeFor = 10 * time.Minute
 func teeRunCommand(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "run", Usage: "try a setting on mirrored traffic, and get a verdict",
-		UsageText: "pushctl tee run --from ADDR --set KNOB=VALUE [--to ADDR]\npushctl tee run --from ADDR --sweep KNOB=VALUE,VALUE\npushctl tee run --from ADDR --to NEW --control OLD\npushctl tee run RECORDING --set KNOB=VALUE",
+		UsageText: "pushctl tee run --from ADDR --set KNOB=VALUE [--to ADDR]\npushctl tee run --from ADDR --file FILE [--file FILE]… [--prune]\npushctl tee run --from ADDR --sweep KNOB=VALUE,VALUE\npushctl tee run --from ADDR --to NEW --control OLD\npushctl tee run RECORDING --set KNOB=VALUE",
 		Description: `This command starts two temporary shadows (test nodes) on this machine with the production node's knobs, changes the setting on one of them, and sends both the same mirrored traffic. It compares the messages that the mirrored clients receive, and then the costs. It stops when the verdict is certain, usually within a minute, and prints the command that rolls the change out unless clients are served worse. A knob that a shadow cannot exercise never passes. Without --sample, it mirrors 5 % of the users, or about 200 connections if that is more.
+
+With --file, it tries the knobs that "pushctl apply" would change on the mirrored node, and lists the changes that it cannot try. If there are any, the exit status is 3 at best.
 
 With --to, it uses your own shadow, which alternates between the old and the new value. Queues carry over between such windows, so a queue setting is compared with a temporary control instead. With --to and --control, two shadows of yours run side by side, for example with different builds, and the report compares their CPU time by kind of work. Your shadows get their knobs back at the end. If pushctl is killed, run "pushctl tee stop" to restore them.
 
@@ -41,12 +44,15 @@ The experiment stops early if production clearly and persistently degrades: if i
 The exit status is 0 if nothing got worse, and 3 if the result is inconclusive. It is 1 if something got worse, also in a trade-off, or if the experiment had to stop.
 
   pushctl tee run --from gw-1 --set gc.percent=400
+  pushctl tee run --from gw-1 --file fleet.toml
   pushctl tee run --from gw-1 --sweep queue.messages_max=64,256,4096
   pushctl tee run --from gw-1 --to gw-new --control gw-old --amplify 3
   pushctl tee run evening.tee --set gc.percent=400 --until-sure
   pushctl tee run --from gw-1 --to lab-1 --stop-if 'cpu.10s > 90%'`,
 		Flags: app.Flags(mirrorFlags(), shadowFlags(),
 			&cli.StringSliceFlag{Name: "set", Usage: "try `KNOB=VALUE` on the shadow node; repeat the flag to try several settings together"},
+			&cli.StringSliceFlag{Name: "file", Usage: "try the changes of the fleet's configuration `FILE`; repeat the flag for overlays"},
+			&cli.BoolFlag{Name: "prune", Usage: "with --file: also try the removal of what the files omit"},
 			&cli.StringFlag{Name: "sweep", Usage: "try several values of one setting in turn, given as `KNOB=VALUE,VALUE,…`"},
 			&cli.StringFlag{Name: "control", Usage: "compare with a second shadow node at `ADDR`, which gets the same traffic"},
 			&cli.StringFlag{Name: "control-clients", Usage: "connect clients to the second shadow node at `ADDR`"},
@@ -79,7 +85,11 @@ func teeRun(t *teeing) error {
 		}
 		defer files.Close()
 	}
-	o, err := t.experiment(longest)
+	file, err := t.planFiles()
+	if err != nil {
+		return err
+	}
+	o, err := t.experiment(longest, file)
 	if err != nil {
 		return err
 	}
@@ -99,7 +109,13 @@ func teeRun(t *teeing) error {
 	for _, side := range []*tee.Side{&r.From, &r.To, r.Control} {
 		t.identify(side)
 	}
-	return t.finish(r, name)
+	if file != nil && r.Rollout != "" {
+		r.Rollout = t.applyCommand()
+	}
+	if err := t.finish(r, name); err != nil || file == nil || len(file.untried) == 0 {
+		return err
+	}
+	return app.Partial(fmt.Errorf("the tried knobs passed, but the experiment left out %s: roll the file out in steps", units.Plural(int64(len(file.untried)), "change")))
 }
 
 func (t *teeing) useRecording(o *experiment.Options, files *teewire.Files) {
@@ -154,11 +170,14 @@ func (t *teeing) runOnShadows(o experiment.Options) (*tee.Report, error) {
 }
 
 // experiment is what the flags ask for, without its nodes. traffic is the length of the recording.
-func (t *teeing) experiment(traffic time.Duration) (experiment.Options, error) {
+func (t *teeing) experiment(traffic time.Duration, file *fileTrial) (experiment.Options, error) {
 	c := t.c
 	o, err := t.asked()
 	if err != nil {
 		return o, err
+	}
+	if file != nil {
+		o.Set = file.set
 	}
 	for _, text := range app.Several(c, "set") {
 		s, err := experiment.ParseSetting(text)

@@ -36,6 +36,17 @@ func (c *Client) Status(ctx context.Context) (*Status, error) {
 	return read[*Status](ctx, c, "/v1/status", nil)
 }
 
+// Caller is who the keepers take the client for.
+type Caller struct {
+	Role  Role   `json:"role"`
+	Token string `json:"token,omitempty"` // its name
+}
+
+// WhoAmI returns the client's role and token.
+func (c *Client) WhoAmI(ctx context.Context) (Caller, error) {
+	return read[Caller](ctx, c, "/v1/whoami", nil)
+}
+
 // Knobs lists what the fleet declares, by name.
 func (c *Client) Knobs(ctx context.Context, r Read) ([]KnobInfo, error) {
 	return read[[]KnobInfo](ctx, c, "/v1/knobs", r.query())

@@ -65,6 +65,9 @@ type DocumentRequest struct {
 	Document
 	Against string `json:"against,omitempty"` // see DocumentInfo
 	DryRun  bool   `json:"dry_run,omitempty"` // describe the document, but do not keep it
+	// Template says that the content is a template, which the document Against completes; see configitem.Item.Complete.
+	// The response has the ID Against if that document says the same, and no ID if nothing is left of the item.
+	Template bool `json:"template,omitempty"`
 }
 
 // DocumentInfo describes a document without its secrets.
@@ -106,6 +109,16 @@ func (c *Client) Document(ctx context.Context, id, against string, r Read) (*Doc
 		q.Set("stale", "1")
 	}
 	return read[*DocumentInfo](ctx, c, "/v1/config/documents/"+url.PathEscape(id), q)
+}
+
+// Template is a document without its secrets, as the fleet's file has it; see configitem.Item.Template.
+type Template struct {
+	Text string `json:"template"`
+}
+
+// Template returns the template of a document.
+func (c *Client) Template(ctx context.Context, id string, r Read) (Template, error) {
+	return read[Template](ctx, c, "/v1/config/documents/"+url.PathEscape(id)+"/template", r.query())
 }
 
 // PutDocument stores a document. No node uses it until its ID is set as the value of its item.

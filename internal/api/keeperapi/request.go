@@ -103,8 +103,14 @@ type Answer struct {
 	SkippedItems []Refusal `json:"skipped_items,omitempty"`
 	// Warnings come from the keepers, and from the nodes that were asked before the commit.
 	Warnings []Warning `json:"warnings,omitempty"`
-	// TokenChanges are the API tokens that a transaction changes, without their hashes.
-	TokenChanges []TokenSet `json:"token_changes,omitempty"`
+	// TokenChanges are the API tokens that a transaction or a rollout changes.
+	TokenChanges []TokenDelta `json:"token_changes,omitempty"`
+}
+
+// TokenDelta is one change of an API token, without its hash.
+type TokenDelta struct {
+	TokenSet
+	Existed bool `json:"existed,omitempty"`
 }
 
 // Warning describes what a change does on some nodes that an operator may not expect, such as cutting off clients.

@@ -1,9 +1,11 @@
 package configitem
 
 import (
+	"cmp"
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"maps"
 	"net/url"
 	"regexp"
 	"slices"
@@ -166,4 +168,26 @@ func describeACME(content []byte) (lines []Line, err error) {
 		}
 	}
 	return lines, err
+}
+
+// byName returns the form of the item in a template: the issuer of each name.
+func (all Domains) byName() []byte {
+	issuers := map[string]keeperapi.Issuer{}
+	for _, d := range all {
+		issuers[d.Name] = d.Issuer
+	}
+	text, _ := toml.Marshal(issuers) // texts always encode
+	return text
+}
+
+// domainsByName is the reverse of byName. The default issuer is Let's Encrypt.
+func domainsByName(text []byte) (all Domains, err error) {
+	var issuers map[string]keeperapi.Issuer
+	err = decodeTOML(text, &issuers)
+	for _, name := range slices.Sorted(maps.Keys(issuers)) {
+		d := Domain{name, issuers[name]}
+		d.Directory = cmp.Or(d.Directory, LetsEncrypt)
+		all = append(all, d)
+	}
+	return all, err
 }

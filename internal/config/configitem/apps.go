@@ -57,37 +57,35 @@ func decodeTOML(content []byte, into any) error {
 	return nil
 }
 
-// describeTOML treats all texts as secrets, except url and the public fields of an application's table.
-func describeTOML(public ...string) func([]byte) ([]Line, error) {
-	return func(content []byte) ([]Line, error) {
-		var table map[string]any
-		if err := decodeTOML(content, &table); err != nil {
-			return nil, err
-		}
-		return describeTable("", table, public), nil
-	}
+// describeTOML masks all texts but those of the public fields.
+func (i Item) describeTOML(content []byte) ([]Line, error) {
+	var table map[string]any
+	err := decodeTOML(content, &table)
+	return i.describeTable(nil, table), err
 }
 
-func describeTable(prefix string, table map[string]any, public []string) (lines []Line) {
+func (i Item) describeTable(parent []string, table map[string]any) (lines []Line) {
 	for _, name := range slices.Sorted(maps.Keys(table)) {
-		shown := redact.Mask
+		path, shown := append(slices.Clone(parent), name), redact.Mask
 		switch v := table[name].(type) {
 		case map[string]any:
-			lines = append(append(lines, Line{Text: "[" + prefix + name + "]"}), describeTable(prefix+name+".", v, public)...)
+			lines = append(append(lines, Line{Text: "[" + strings.Join(path, ".") + "]"}), i.describeTable(path, v)...)
 			continue
 		case []any:
 			shown = fmt.Sprint(slices.Repeat([]string{redact.Mask}, len(v)))
-		case bool:
-			shown = fmt.Sprint(v)
-		case string:
-			if name == "url" {
-				shown = redact.URL(v)
-			}
 		}
-		if _, field, _ := strings.Cut(prefix+name, "."); slices.Contains(public, field) {
-			shown = fmt.Sprint(table[name])
+		if i.isPublic(path) {
+			shown = withoutCredentials(name, fmt.Sprint(table[name]))
 		}
-		lines = append(lines, Line{prefix + name + " = " + shown, fmt.Sprintf("%#v", table[name])})
+		lines = append(lines, Line{strings.Join(path, ".") + " = " + shown, fmt.Sprintf("%#v", table[name])})
 	}
 	return lines
+}
+
+// withoutCredentials masks the passwords and queries of the URLs in a public field.
+func withoutCredentials(field, text string) string {
+	if field == "url" { // also if it is malformed
+		return redact.URL(text)
+	}
+	return redact.Text(text)
 }

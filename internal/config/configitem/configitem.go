@@ -31,34 +31,63 @@ const (
 	ACMEChallenge = "acme_proof"
 )
 
-// WithSecrets names the items in which an operator can set secrets. Every node has them.
-var WithSecrets = []string{Certificates, TokenKeys, TokenSecret, Webhook, Apps, Pusher}
+// Form is the kind of an item's document.
+type Form int
 
-// Item is one part of a node's configuration.
+// The forms.
+const (
+	FormSecret Form = iota // one secret
+	FormPEM                // several files can be joined into one document
+	FormList               // one entry on each line
+	FormTable              // TOML
+)
+
+// Item is one part of a node's configuration. The fleet's file, its export and its schema need only this declaration.
 type Item struct {
 	Name string
 	Help string
-	// PEM says that several files can be joined into one document.
-	PEM      bool
-	describe func([]byte) ([]Line, error)
+	Form Form
+	// Public and Secret are the fields of a FormTable. With Named, the document has a table of them for each name.
+	Public, Secret []string
+	Named          bool
+	Internal       bool // only the keepers set it
+
+	describe func([]byte) ([]Line, error) // nil for a FormTable that shows its public fields
 }
 
 // All returns the items.
 func All() []Item {
 	return []Item{
-		{Certificates, "TLS certificates and keys for clients (PEM)", true, describeCertificates},
-		{ClientCA, "CAs of client certificates (PEM)", true, describeCA},
-		{TokenKeys, "keys of client tokens (JSON Web Key Set or PEM)", true, describeTokenKeys},
-		{TokenSecret, "shared secret of HS256 client tokens", false, describeSecret},
-		{Webhook, "URL and secrets of the webhook (TOML)", false, describeTOML()},
-		{Apps, "applications and their webhooks (TOML)", false, describeTOML()},
-		{Pusher, "applications of the Pusher protocol, with their keys (TOML)", false, describeTOML("id", "key", "auth_timeout", "origins", "webhook_events")},
-		{Allow, "the only networks from which clients may connect", false, describeNetworks},
-		{Deny, "networks from which clients are refused", false, describeNetworks},
-		{Settings, "listeners, CORS, presence and other start settings (TOML)", false, describeSettings},
-		{ACME, "domains and their issuers; see pushctl domain (TOML)", false, describeACME},
-		{ACMEChallenge, "response to an ACME challenge, which the keepers set", true, describeCertificates},
+		{Name: Certificates, Help: "TLS certificates and keys for clients (PEM)", Form: FormPEM, describe: describeCertificates},
+		{Name: ClientCA, Help: "CAs of client certificates (PEM)", Form: FormPEM, describe: describeCA},
+		{Name: TokenKeys, Help: "keys of client tokens (JSON Web Key Set or PEM)", Form: FormPEM, describe: describeTokenKeys},
+		{Name: TokenSecret, Help: "shared secret of HS256 client tokens", Form: FormSecret, describe: describeSecret},
+		{Name: Webhook, Help: "URL and secrets of the webhook (TOML)", Form: FormTable, Public: []string{"url"}, Secret: []string{"secrets", "headers"}},
+		{Name: Apps, Help: "applications and their webhooks (TOML)", Form: FormTable, Named: true, Public: []string{"url"}, Secret: []string{"secrets", "headers"}},
+		{Name: Pusher, Help: "applications of the Pusher protocol, with their keys (TOML)", Form: FormTable, Named: true,
+			Public: []string{"id", "key", "auth_timeout", "origins", "client_events", "subscription_count", "webhook_events", "webhook_batch"},
+			Secret: []string{"secrets", "webhook_url", "webhook_headers"}},
+		{Name: Allow, Help: "the only networks from which clients may connect", Form: FormList, describe: describeNetworks},
+		{Name: Deny, Help: "networks from which clients are refused", Form: FormList, describe: describeNetworks},
+		{Name: Settings, Help: "listeners, CORS, presence and other start settings (TOML)", Form: FormTable, describe: describeSettings},
+		{Name: ACME, Help: "domains and their issuers; see pushctl domain (TOML)", Form: FormTable, Named: true,
+			Public: []string{"directory", "email", "eab_key_id"}, Secret: []string{"ca", "eab_key"}, describe: describeACME},
+		{Name: ACMEChallenge, Help: "response to an ACME challenge, which the keepers set", Form: FormPEM, Internal: true, describe: describeCertificates},
 	}
+}
+
+// WithSecrets names the items in which an operator can set secrets. Every node has them.
+var WithSecrets = []string{Certificates, TokenKeys, TokenSecret, Webhook, Apps, Pusher}
+
+// Fields returns all fields of a FormTable.
+func (i Item) Fields() []string { return slices.Concat(i.Public, i.Secret) }
+
+// isPublic reports whether the value at a path of the item's table belongs to a public field.
+func (i Item) isPublic(path []string) bool {
+	if i.Named {
+		path = path[1:]
+	}
+	return len(path) > 0 && slices.Contains(i.Public, path[0])
 }
 
 // Knob returns the name of the knob whose value is the item's document.
@@ -82,10 +111,20 @@ func Find(name string) (Item, error) {
 	return Item{}, fmt.Errorf("unknown configuration item %.40q: use one of %s", name, strings.Join(Names(), ", "))
 }
 
+// OfKnob returns the item that a knob belongs to.
+func OfKnob(knob string) (item Item, ok bool) {
+	name, ok := strings.CutPrefix(knob, keeperapi.ConfigPrefix)
+	if !ok {
+		return item, false
+	}
+	item, err := Find(name)
+	return item, err == nil
+}
+
 // IsKnob reports whether a knob belongs to an item.
 func IsKnob(knob string) bool {
-	name, ok := strings.CutPrefix(knob, keeperapi.ConfigPrefix)
-	return ok && slices.Contains(Names(), name)
+	_, ok := OfKnob(knob)
+	return ok
 }
 
 // Line is one fact about a document.
@@ -141,6 +180,8 @@ func Describe(name string, content []byte) ([]Line, error) {
 	case err != nil:
 	case len(bytes.TrimSpace(content)) == 0:
 		err = errors.New("the document is empty: to remove the item, use pushctl config unset")
+	case item.describe == nil:
+		lines, err = item.describeTOML(content)
 	default:
 		lines, err = item.describe(content)
 	}

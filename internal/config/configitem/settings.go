@@ -1,6 +1,7 @@
 package configitem
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -74,23 +75,23 @@ func describeSettings(content []byte) (lines []Line, err error) {
 		if !slices.Contains(nodeconfig.LiveKeys(), key) {
 			return nil, fmt.Errorf("%.40q cannot be set for the whole fleet: use %s", key, strings.Join(nodeconfig.LiveKeys(), ", "))
 		}
-		if !isSetting(values[key]) {
-			return nil, fmt.Errorf("%s has the wrong type: write a string, a list of strings, true or false", key)
+		if err := CheckSetting(values[key]); err != nil {
+			return nil, fmt.Errorf("%s: %w", key, err)
 		}
 		lines = append(lines, Line{Text: strings.TrimSpace(string(Values{key: values[key]}.TOML()))})
 	}
 	return lines, nil
 }
 
-func isSetting(value any) bool {
-	switch value := value.(type) {
-	case string, bool:
-		return true
-	case []any:
-		return !slices.ContainsFunc(value, func(item any) bool {
-			_, ok := item.(string)
-			return !ok
-		})
+// CheckSetting returns an error unless the item Settings can store a value.
+func CheckSetting(value any) error {
+	isText := func(v any) bool {
+		_, ok := v.(string)
+		return ok
 	}
-	return false
+	list, isList := value.([]any)
+	if _, isBool := value.(bool); isBool || isText(value) || isList && !slices.ContainsFunc(list, func(v any) bool { return !isText(v) }) {
+		return nil
+	}
+	return errors.New("the value has the wrong type: write a string, a list of strings, true or false")
 }
