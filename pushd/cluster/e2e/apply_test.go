@@ -44,9 +44,11 @@ func startRegulars(t *testing.T) *regulars {
 		token, _ := jwt.NewWithClaims(jwt.SigningMethodHS256, jwt.MapClaims{"sub": userName(i), "iat": time.Now().Unix(), "exp": time.Now().Add(time.Hour).Unix()}).SignedString(v.key)
 		running.Go(func() {
 			for ctx.Err() == nil {
-				visit, leave := context.WithTimeout(ctx, 2*time.Second)
+				visit, leave := context.WithCancel(ctx)
 				request, _ := http.NewRequestWithContext(visit, http.MethodGet, "http://"+v.nodes[i%3].addr+"/connect?token="+token, nil)
-				if r, err := http.DefaultTransport.RoundTrip(request); err == nil {
+				r, err := http.DefaultTransport.RoundTrip(request) // a login may wait while the store changes its leader
+				time.AfterFunc(2*time.Second, leave)
+				if err == nil {
 					v.admitted[i].Store(r.StatusCode == http.StatusOK)
 					if r.StatusCode == http.StatusUnauthorized {
 						v.refusals[i%3].Add(1)
@@ -55,7 +57,6 @@ func startRegulars(t *testing.T) *regulars {
 					r.Body.Close()
 				}
 				<-visit.Done()
-				leave()
 			}
 		})
 	}
