@@ -233,7 +233,7 @@ func (s *Server) commit(ctx context.Context, c *change, guarded string) (*keeper
 	out.Result = r
 	events := s.eventsOf(c, &r)
 	if c.outcome() == nil {
-		out.Changes = s.deltas(events)
+		out.Changes = s.deltasOf(c, events)
 	}
 	out.Warnings = append(out.Warnings, s.hiddenVersions(out.Changes)...)
 	if c.ask.WaitMS > 0 && concerns(events, nil) {
@@ -363,7 +363,7 @@ func (s *Server) questions(c *change, text []byte, guarded string, out *keeperap
 	if f.Result.Error != nil {
 		return nil, f.Result.Error
 	}
-	out.Changes = s.deltas(f.Events)
+	out.Changes = s.deltasOf(c, f.Events)
 	if c.ask.DryRun {
 		out.Result = f.Result
 		out.Diff, out.DiffNodes = f.Diff[:min(len(f.Diff), keeperapi.NamesMax)], countNodes(f.Diff)
@@ -448,6 +448,18 @@ func concerns(events []keeperapi.Event, f func(*keeperapi.Event) bool) bool {
 		}
 	}
 	return false
+}
+
+// deltasOf is deltas for the events of a change. Those of an abort do not say to which values the nodes return.
+func (s *Server) deltasOf(c *change, events []keeperapi.Event) []keeperapi.Delta {
+	if move, ok := c.Body.(keeperapi.RolloutMove); ok && c.Op == state.OpRolloutAbort {
+		r, _ := s.cfg.State.Rollout(move.Rollout)
+		events = nil
+		for _, a := range r.Assignments() {
+			events = append(events, keeperapi.Event{Kind: keeperapi.KindRollback, Knob: a.Knob, Scope: a.Scope, Old: a.Value, Value: s.cfg.State.Says(a.Scope, a.Knob)})
+		}
+	}
+	return s.deltas(events)
 }
 
 func (s *Server) deltas(events []keeperapi.Event) []keeperapi.Delta {

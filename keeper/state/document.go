@@ -77,8 +77,7 @@ func (s *State) neededDocuments(now keeperapi.Time) map[string]*document {
 			keepValue(values[knob])
 		}
 		if r := s.rolloutOf(knob); r != nil {
-			keep(r.Values[knob])
-			for _, a := range r.Changes {
+			for _, a := range r.Assignments() {
 				keep(a.Value)
 			}
 		}

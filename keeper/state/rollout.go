@@ -98,6 +98,9 @@ func (s *State) rolloutsOf(changes []keeperapi.Assign) []*rollout {
 }
 
 func (r *rollout) describe() string {
+	if r.Changes != nil {
+		return "(" + describe(&keeperapi.Txn{Changes: r.Changes, Tokens: r.Tokens}) + ")"
+	}
 	var words []string
 	for _, knob := range slices.Sorted(maps.Keys(r.Values)) {
 		if len(words) == 5 {
@@ -283,12 +286,7 @@ func (s *State) step(t *turn, r *rollout, step int, next choice) keeperapi.Resul
 // finish makes the values those of the scope.
 func (s *State) finish(t *turn, r *rollout) keeperapi.Result {
 	s.stop(t, r, keeperapi.PhaseDone, t.Who, "")
-	changes := r.Changes
-	if changes == nil {
-		for _, knob := range slices.Sorted(maps.Keys(r.Values)) {
-			changes = append(changes, keeperapi.Assign{Knob: knob, Scope: r.Scope, Value: r.Values[knob]})
-		}
-	}
+	changes := r.Assignments()
 	for _, a := range changes {
 		p := place{a.Scope, a.Knob}
 		v := r.value(a.Value, t.revision, t.At)
@@ -299,7 +297,7 @@ func (s *State) finish(t *turn, r *rollout) keeperapi.Result {
 	}
 	if len(r.Tokens) > 0 {
 		t.what += ", " + describeTokens(r.Tokens)
-		s.changeTokens(t, r.Tokens)
+		s.changeTokens(t, r.Who, r.Tokens)
 	}
 	return keeperapi.Result{Rollout: r.ID, Changed: len(changes)}
 }

@@ -60,13 +60,14 @@ func (s *State) judgeTokens(c *command, all []keeperapi.TokenSet) *keeperapi.Err
 }
 
 // changeTokens skips a token that was removed while a rollout ran, so a revocation always holds.
-func (s *State) changeTokens(t *turn, all []keeperapi.TokenSet) {
+func (s *State) changeTokens(t *turn, who string, all []keeperapi.TokenSet) {
 	record := tokenRevision{Revision: t.revision}
 	for _, b := range all {
 		old := s.tokens[b.Name]
 		switch creates := b.Hash != "" && !b.Remove; {
 		case creates && old == nil && s.hashes[b.Hash] == nil:
 			s.addToken(t, &b)
+			s.tokens[b.Name].Who = who // the keepers finish a rollout, but do not create its tokens
 		case creates || old == nil:
 			continue
 		case b.Remove:

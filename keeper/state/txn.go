@@ -82,7 +82,7 @@ func (s *State) commitTxn(t *turn, b *keeperapi.Txn) (r keeperapi.Result) {
 		}
 		s.change(t, kind, p, next)
 	}
-	s.changeTokens(t, b.Tokens)
+	s.changeTokens(t, t.Who, b.Tokens)
 	return r
 }
 

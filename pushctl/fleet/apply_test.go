@@ -237,7 +237,7 @@ func TestApplyIsAllOrNothing(t *testing.T) {
 	// The same command aborts a rollout that still runs.
 	out = o.run("apply --prune --plan all --soak 1h --no-wait "+next, 0)
 	o.holds("gc.percent", "200%")
-	o.run(undoLine.FindStringSubmatch(out)[1], 0)
+	o.run(undoLine.FindStringSubmatch(out)[1], 0, "+ apps: [chat]", "200% → 80%")
 	o.holds("gc.percent", "80%")
 	o.exports(before)
 	o.run("apply --plan 1,all "+o.file("token", "[tokens.only]\nrole = 'read'"), 0, "needs no steps", "secret of the token only")

@@ -40,10 +40,14 @@ func TestExplainAsksTheNodes(t *testing.T) {
 	f("knob explain conns.max -o csv", 0, `^node,knob,value,winner,`)
 	f("knob explain listen-tls", 0, `applies    live.*\nlisten_tls on `)
 	f("knob explain PUSHD_CORS_ALLOW_ORIGINS", 0, `\ncors.allow_origins on `)
-	f("knob explain token_secret", 0, `config.token_secret`)
+	f("knob explain token_secret", 0, `(?s)^doc-\w+ +from fleet r\d+.*shared secret of HS256`)
 	for _, k := range nodeconfig.Keys() {
 		for _, name := range []string{k.Name, k.Flag, k.Variable("pushd")} {
-			f("knob explain "+name, 0, regexp.QuoteMeta(k.Name)+`(?s).*in effect `)
+			want := regexp.QuoteMeta(k.Name) + `(?s).*in effect `
+			if name == "log.level" { // also a knob, which the keepers explain
+				want = `(?s)minimum level of.*in effect  info`
+			}
+			f("knob explain "+name, 0, want)
 		}
 	}
 	f("knob explain conns.maxx", app.ExitFailed, "did you mean conns.max")

@@ -101,7 +101,7 @@ func (r *revocation) lines() []string {
 	case r.Removed:
 		return append(lines, "The fleet's secret was replaced. Replace these secrets yourself, if you use them:",
 			"  the TLS key of your domain, with pushctl rotate certificate",
-			"  the keys and secrets in these items of pushctl config: "+strings.Join(configitem.WithSecrets, ", "),
+			"  the keys and secrets in these items of pushctl config: "+strings.Join(configitem.WithSecrets(), ", "),
 			"  the key that signs client tokens, and the API tokens of back ends and operators, which any gateway may have seen",
 			"Then run pushctl restart --all, because open connections keep their rights.",
 			"Last, put the output of pushctl invite --gateway into your launch template.")

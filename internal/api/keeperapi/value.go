@@ -1,6 +1,7 @@
 package keeperapi
 
 import (
+	"maps"
 	"slices"
 	"strings"
 )
@@ -253,6 +254,17 @@ type Rollout struct {
 	// A compound rollout has the scope Fleet, and Values has only the first change of each knob.
 	Changes []Assign   `json:"changes,omitempty"`
 	Tokens  []TokenSet `json:"tokens,omitempty"`
+}
+
+// Assignments returns the changes of any rollout.
+func (r *Rollout) Assignments() (all []Assign) {
+	if r.Changes != nil {
+		return r.Changes
+	}
+	for _, knob := range slices.Sorted(maps.Keys(r.Values)) {
+		all = append(all, Assign{Knob: knob, Scope: r.Scope, Value: r.Values[knob]})
+	}
+	return all
 }
 
 // WhyUntried begins the EndWhy of a rollout that the keepers abort because its nodes have left or have no users.

@@ -76,8 +76,15 @@ func All() []Item {
 	}
 }
 
-// WithSecrets names the items in which an operator can set secrets. Every node has them.
-var WithSecrets = []string{Certificates, TokenKeys, TokenSecret, Webhook, Apps, Pusher}
+// WithSecrets names the items in which an operator can set keys or secrets. Every node has them.
+func WithSecrets() (names []string) {
+	for _, item := range All() {
+		if len(item.Secret) > 0 || !item.Internal && (item.Form == FormSecret || item.Form == FormPEM) {
+			names = append(names, item.Name)
+		}
+	}
+	return names
+}
 
 // Fields returns all fields of a FormTable.
 func (i Item) Fields() []string { return slices.Concat(i.Public, i.Secret) }

@@ -2,6 +2,7 @@ package config
 
 import (
 	"bytes"
+	"encoding/json"
 	"reflect"
 	"strings"
 	"testing"
@@ -33,6 +34,25 @@ func TestSampleFileSaysTheDefaults(t *testing.T) {
 	for _, k := range keys() {
 		if !strings.Contains(file.String(), "\n#"+k.Name+" = ") {
 			t.Errorf("%s is not in the file", k.Name)
+		}
+	}
+}
+
+func TestSchemaHasEveryKey(t *testing.T) {
+	out, _, _, _ := run(place{env: map[string]string{"HOME": "/h"}}, "sample-config schema")
+	var schema struct {
+		Properties map[string]struct {
+			Description string
+			Default     any
+		}
+	}
+	if err := json.Unmarshal([]byte(out), &schema); err != nil {
+		t.Fatal(err)
+	}
+	for _, k := range keys() {
+		got := schema.Properties[k.Name]
+		if !strings.HasPrefix(got.Description, k.Help) || strings.HasSuffix(got.Description, "(live)") != k.Live || (got.Default != nil) != (k.Default != "") {
+			t.Errorf("%s has the schema %+v", k.Name, got)
 		}
 	}
 }
