@@ -121,6 +121,16 @@ func harmlessClients() []scenario {
 				}
 			})
 		}),
+		when("tokens-of-another-installation", 0, func(s *site) {
+			repeat(s.ctx, 2, func() {
+				i := random.IntN(10_000)
+				stranger := &phone{w: s.world, index: i, user: fmt.Sprint("shop:staging", i), home: s.fleet[i%3], network: 40, subnet: byte(i)}
+				if l, err := stranger.dial(); err == nil {
+					defer l.socket.Close()
+					_, _ = l.request("token="+stranger.token(habits{wrongKey: true}, false), "sse") // it is refused
+				}
+			})
+		}),
 		when("forged-reports", 0, func(s *site) {
 			repeat(s.ctx, 50, func() {
 				post("http://"+s.fleet[1].clients+"/connect?report=1", fmt.Sprintf(`{"stage":%q,"reason":"error","id":"%d"}`, pushdapi.ReportStages()[random.IntN(4)], random.Int()))
@@ -192,6 +202,11 @@ func harmlessServices() []scenario {
 		}),
 		when("back-end-clock-is-wrong", 0, func(s *site) {
 			s.edit.Store(new(func(_ *phone, m *pushdapi.Send) { m.EventTime = time.Now().Add(-time.Minute).UnixMilli() }))
+		}),
+		when("events-are-seconds-old", 0, func(s *site) {
+			s.edit.Store(new(func(_ *phone, m *pushdapi.Send) {
+				m.EventTime = time.Now().Add(-time.Second - random.N(2*time.Second)).UnixMilli()
+			}))
 		}),
 		when("cdn-refuses-the-test-login", 0, func(s *site) {
 			s.watchThrough(func() {})

@@ -91,6 +91,7 @@ type phone struct {
 	groupsPos map[string]string
 
 	down, nextReport time.Time // down is the first attempt since the last connection
+	reported         bool      // an outage since then
 }
 
 func newPhone(w *world, i int, r *random.Rand) *phone {
@@ -345,8 +346,17 @@ func (p *phone) connect() (expired bool) {
 
 func (p *phone) reportOutage(stage string) {
 	if waited := time.Since(p.down); waited >= 5*time.Second {
+		p.reported = true
 		p.report(stage, waited)
 	}
+}
+
+// endReport says that the client has connected, as our libraries do after the report of an outage.
+func (p *phone) endReport() {
+	if p.reported && p.w.forward != nil {
+		go p.w.forward(p.user, `{"stage":"open"}`) // ends with the request
+	}
+	p.reported = false
 }
 
 // report sends a report as often as our libraries do, if the clients of the world report at all.
@@ -375,6 +385,7 @@ func (p *phone) read(l *link, body *bufio.Reader) error {
 			l.write(ws.OpClose, ws.NewCloseFrameBody(ws.StatusProtocolError, ""))
 			return io.ErrUnexpectedEOF
 		default:
+			p.endReport()
 			p.handle(l, text)
 		}
 	}
