@@ -26,7 +26,8 @@ func FirstRelease(version int) string {
 // versionLists is the one from which on knobs take lists.
 const versionLists = 4
 
-// versionCompound is the version of lasting changes, of compound rollouts, and of tokens in a transaction.
+// versionCompound is the version of lasting changes, of compound rollouts, of tokens in a transaction, and of the age of
+// a token's events.
 const versionCompound = 10
 
 // CommandBytesMax bounds one encoded command.
@@ -141,6 +142,10 @@ func (c *Command) Needs() int {
 		return max(VersionBase, b.Version)
 	case keeperapi.Txn:
 		if len(b.Tokens) > 0 || slices.ContainsFunc(b.Changes, isLasting) {
+			return versionCompound
+		}
+	case keeperapi.TokenSet:
+		if b.EventAgeMS != 0 {
 			return versionCompound
 		}
 	case keeperapi.RolloutStart:

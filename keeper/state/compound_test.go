@@ -201,4 +201,5 @@ func TestOnlyNewFeaturesNeedANewKeeper(t *testing.T) {
 	f(keeperapi.Txn{Changes: []keeperapi.Assign{{Lasting: true}}}, versionCompound)
 	f(keeperapi.Txn{Tokens: []keeperapi.TokenSet{{}}}, versionCompound)
 	f(keeperapi.RolloutStart{Changes: []keeperapi.Assign{set, unset}}, versionCompound)
+	f(keeperapi.TokenSet{Rights: keeperapi.Rights{EventAgeMS: 1000}}, versionCompound)
 }

@@ -46,6 +46,7 @@ func keeperTokensCommand(e *app.Env) *cli.Command {
 					&cli.StringSliceFlag{Name: "app", Usage: "allow only the users and groups of application `NAME`; repeatable"},
 					&cli.StringSliceFlag{Name: "users", Usage: "allow only the user `NAME`, or a prefix such as 'shop:*'; repeatable"},
 					&cli.StringSliceFlag{Name: "groups", Usage: "allow only the group `NAME`, or a prefix such as 'shop:*'; repeatable"},
+					&cli.GenericFlag{Name: "event-age-max", Usage: "count a message as late if its event_time is more than `TIME` ago (default: 5m)", Value: &app.Span{}},
 					&cli.StringFlag{Name: "to", Usage: "add the token to `FILE` instead of the keepers, for a node without keepers"},
 					&cli.StringFlag{Name: "why", Usage: "record `TEXT` as the reason in the audit log"},
 				},
@@ -155,6 +156,9 @@ func askedToken(o *app.Options, c *cli.Context) (*newToken, error) {
 	}
 	t := &newToken{Name: c.Args().First(), Role: keeperapi.Role(c.String("role")), Token: rand.Text(),
 		Rights: keeperapi.Rights{Only: app.Several(c, "only"), Users: app.Several(c, "users"), Groups: app.Several(c, "groups")}}
+	if age := c.Generic("event-age-max").(*app.Span).D; age > 0 {
+		t.EventAgeMS = max(1, age.Milliseconds())
+	}
 	for _, name := range app.Several(c, "app") {
 		t.Users, t.Groups = append(t.Users, name+":*"), append(t.Groups, name+":*")
 	}

@@ -132,6 +132,8 @@ func TestMistakesAreRefusedWithTheirLine(t *testing.T) {
 	f("[tokens.x]\nrole = 'publish'\nuser = ['a']", "f0:4: there is no key \"user\" in [tokens.x]; did you mean users?")
 	f("[tokens.x]\nrole = 'publish'\nusers = []", "users: the list is empty")
 	f("[tokens.x]\nrole = 'read'\nexpires = '90d'", "expires is not a date")
+	f("[tokens.x]\nrole = 'publish'\nevent_age_max = 'soon'", "event_age_max: ")
+	f("[tokens.x]\nrole = 'publish'\nevent_age_max = '0s'", "out of range")
 	f("[tokens.x]", "f0:2: token x: the role is missing")
 	f("format = 2", "supports only up to 1")
 	var many strings.Builder
@@ -209,4 +211,13 @@ func FuzzFile(f *testing.F) {
 			t.Errorf("an empty fleet keeps %v", p.Omitted)
 		}
 	})
+}
+
+func TestTokenKeepsTheAgeOfItsEvents(t *testing.T) {
+	for _, ms := range []int64{0, 1500, 90_000, 365 * 24 * 3_600_000} {
+		want := keeperapi.Token{Name: "x", Role: keeperapi.RolePublish, Rights: keeperapi.Rights{EventAgeMS: ms}}
+		if got, err := tokenOf("x", tokenTable(want)); err != nil || got.EventAgeMS != ms {
+			t.Errorf("%d ms came back as %d: %v", ms, got.EventAgeMS, err)
+		}
+	}
 }

@@ -11,9 +11,12 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/text/quantity"
 )
 
-func tokenFields() []string { return []string{"role", "only", "users", "groups", "expires"} }
+func tokenFields() []string {
+	return []string{"role", "only", "users", "groups", "event_age_max", "expires"}
+}
 
 func rightsOf(r *keeperapi.Rights) map[string]*[]string {
 	return map[string]*[]string{"only": &r.Only, "users": &r.Users, "groups": &r.Groups}
@@ -26,6 +29,9 @@ func tokenTable(t keeperapi.Token) table {
 		if len(*list) > 0 {
 			fields[name] = anys(slices.Sorted(slices.Values(*list)))
 		}
+	}
+	if t.EventAgeMS != 0 {
+		fields["event_age_max"] = quantity.FormatDuration(t.EventAge())
 	}
 	if t.Expires != 0 {
 		fields["expires"] = t.Expires.Go()
@@ -51,6 +57,13 @@ func tokenOf(name string, fields table) (t keeperapi.Token, err error) {
 			return t, fmt.Errorf("%s: %w", field, cmp.Or(err, errors.New("the list is empty: give a name, or remove the key")))
 		}
 		*rightsOf(&t.Rights)[field] = list
+	}
+	if fields["event_age_max"] != nil {
+		age, err := quantity.Duration(fmt.Sprint(fields["event_age_max"]))
+		if err != nil {
+			return t, fmt.Errorf("event_age_max: %w", err)
+		}
+		t.EventAgeMS = max(1, age.Milliseconds())
 	}
 	if fields["expires"] != nil {
 		at, isTime := fields["expires"].(time.Time)

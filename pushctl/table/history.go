@@ -186,7 +186,7 @@ func Tokens(ts []keeperapi.Token, now time.Time, wide bool, st Style) []string {
 		if t.Used != nil {
 			used, from = ago(t.Used.At, now), t.Used.From
 		}
-		g.Rows = append(g.Rows, []Text{{S: Safe(t.Name)}, {S: string(t.Role)}, {S: Safe(or(narrowed(&t.Rights)))}, {expires, mark},
+		g.Rows = append(g.Rows, []Text{{S: Safe(t.Name)}, {S: string(t.Role)}, {S: Safe(or(strings.TrimPrefix(narrowed(&t.Rights)+lateAfter(&t.Rights), ", ")))}, {expires, mark},
 			{S: used}, {S: Safe(from)}, {S: Safe(or(t.Who))}, {S: ago(t.At, now)}})
 	}
 	return g.Lines(st.Columns(wide), st)
@@ -201,6 +201,11 @@ func narrowed(r *keeperapi.Rights) string {
 		}
 	}
 	return strings.Join(parts, " ")
+}
+
+// lateAfter continues a description of a token that says how old its events may be.
+func lateAfter(r *keeperapi.Rights) string {
+	return orNone(r.EventAgeMS != 0, ", events are late after "+Span(r.EventAge()))
 }
 
 // Limits renders what keepers remember at most.

@@ -14,7 +14,8 @@ func Plan(a *keeperapi.Answer, wide bool, st Style) []string {
 	isItem := func(d keeperapi.Delta) bool { return d.Item != nil && d.Item.AddedLines+d.Item.RemovedLines > 0 }
 	lines := append(ItemChanges(a.Changes, wide), deltas("~", slices.DeleteFunc(slices.Clone(a.Changes), isItem), st)...)
 	for _, t := range a.TokenChanges {
-		rights := string(t.Role) + orNone(!t.Rights.Empty(), ", only "+narrowed(&t.Rights)) + orNone(t.Expires != 0, ", until "+t.Expires.Go().Format(time.DateTime))
+		rights := string(t.Role) + orNone(!t.Rights.Empty(), ", only "+narrowed(&t.Rights)) + lateAfter(&t.Rights) +
+			orNone(t.Expires != 0, ", until "+t.Expires.Go().Format(time.DateTime))
 		line := "+ token " + t.Name + ": " + rights
 		if t.Remove {
 			line = "- token " + t.Name

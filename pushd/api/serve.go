@@ -11,7 +11,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/text/quantity"
@@ -206,7 +205,7 @@ func (p *Server) accept(g *access.Grant, text []byte, m *message.Message, all bo
 	if err != nil {
 		p.reportRefusal(g, m, err)
 	} else if !m.EventTime.IsZero() {
-		m.Late = p.Outcomes.Published(tokenName(g), p.broker.FirstApp(m), time.Since(m.EventTime), keeperapi.EventAgeDefault, int(m.Weight()))
+		m.Late = p.Outcomes.Published(tokenName(g), p.broker.FirstApp(m), time.Since(m.EventTime), eventAge(g), int(m.Weight()))
 	}
 	return err
 }

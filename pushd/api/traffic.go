@@ -3,7 +3,9 @@ package api
 import (
 	"context"
 	"net/http"
+	"time"
 
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
@@ -18,6 +20,14 @@ func tokenName(g *access.Grant) string {
 		return traffic.NoToken
 	}
 	return g.Name
+}
+
+// eventAge is how old a caller's events may be at their publish.
+func eventAge(g *access.Grant) time.Duration {
+	if g == nil {
+		return keeperapi.EventAgeDefault
+	}
+	return g.EventAge()
 }
 
 // countRefusal counts a call that has been answered, if the answer was a refusal.

@@ -121,10 +121,10 @@ test("status names the stage at which users are not served", { ...needsNode, ...
       await site.open({ ...hurt, gateway });
       await site.expect(victims, "client_connect", /stage connect/);
     }),
-    drill("the back end publishes ever later", async site => {
+    drill("the back end publishes ever later, beyond the 5 minutes that are allowed", async site => {
       await site.connect(hurt);
       const began = Date.now();
-      site.message = () => ({ data: { price: 1 }, event_time: began + (Date.now() - began) / 2 });
+      site.message = () => ({ data: { price: 1 }, event_time: began - 300_000 + (Date.now() - began) / 2 });
       await site.expect(users, "backend_late", /the back end is behind its events/);
     }),
   ]);

@@ -2,6 +2,7 @@ package keeperapi
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
@@ -70,11 +71,25 @@ type Rights struct {
 	Only   []string `json:"only,omitempty"`   // kinds of call; none: all
 	Users  []string `json:"users,omitempty"`  // names, or beginnings: "shop:*"
 	Groups []string `json:"groups,omitempty"` // likewise
+
+	// EventAgeMS is how old the token's events may be at their publish before they count as late; 0 for EventAgeDefault.
+	EventAgeMS int64 `json:"event_age_max_ms,omitempty"`
 }
 
 // EventAgeDefault is how old the events of a token may be at their publish, unless the token says otherwise. It covers
 // the retries of a webhook, and a clock that is somewhat wrong.
 const EventAgeDefault = 5 * time.Minute
+
+// The range of Rights.EventAgeMS.
+const (
+	eventAgeMin = time.Second
+	eventAgeMax = 365 * 24 * time.Hour
+)
+
+// EventAge returns how old the token's events may be at their publish.
+func (r *Rights) EventAge() time.Duration {
+	return cmp.Or(time.Duration(r.EventAgeMS)*time.Millisecond, EventAgeDefault)
+}
 
 // RightsMax bounds the names and beginnings of Rights together, in bytes.
 const RightsMax = 4096
@@ -86,6 +101,12 @@ func (r *Rights) Empty() bool { return len(r.Only)+len(r.Users)+len(r.Groups) ==
 func (r *Rights) Check(role Role) error {
 	if role != RolePublish && !r.Empty() {
 		return fmt.Errorf("a token with the role %s cannot be restricted to calls, users or groups: omit the restrictions, or use the role publish", role)
+	}
+	if r.EventAgeMS != 0 && !role.Allows(RolePublish) {
+		return fmt.Errorf("a token with the role %s publishes no events: omit their age, or use the role publish", role)
+	}
+	if r.EventAgeMS != 0 && (r.EventAgeMS < eventAgeMin.Milliseconds() || r.EventAgeMS > eventAgeMax.Milliseconds()) {
+		return errors.New("the age of a token's events is out of range: specify 1s to 365d")
 	}
 	for i, c := range r.Only {
 		if !slices.Contains(calls, c) || slices.Contains(r.Only[:i], c) {

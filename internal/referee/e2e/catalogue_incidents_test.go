@@ -405,8 +405,15 @@ func reportedIncidents() []scenario {
 		when("policy-forbids-the-gateway", reporting|slow, func(s *site) { s.reconnect(s.isVictim, unreachable) }).among(victimsUse("ws", 1)),
 		when("edge-firewall", reporting|sudden, func(s *site) { s.reconnect(func(p *phone) bool { return p.index%10 < 3 }, unreachable) }),
 		when("back-end-queue-backs-up", unrecorded, func(s *site) {
+			secret := s.operate("keeper", "tokens", "add", "orders", "--role", "publish", "--event-age-max", "2s")
+			api := pushdapi.New("http://"+host(0)+":7403", pushdapi.Options{Token: secret})
+			pause(s.ctx, time.Second) // until the nodes have it
 			began := time.Now()
-			s.edit.Store(new(func(_ *phone, m *pushdapi.Send) { m.EventTime = began.Add(time.Since(began) / 2).UnixMilli() }))
+			s.edit.Store(new(func(_ *phone, m *pushdapi.Send) {
+				m.EventTime = began.Add(time.Since(began) / 2).UnixMilli()
+				_, _ = api.Send(s.ctx, *m) // the clients' records show a failure
+				*m = pushdapi.Send{}
+			}))
 		}),
 	}
 }
