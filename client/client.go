@@ -146,7 +146,7 @@ type Client struct {
 	tries    int    // since a connection was good
 	route    route
 	advice   time.Duration // how long to wait if the line breaks
-	down     time.Time     // when the first attempt of this outage began
+	left     time.Time     // since when the client has had no connection
 	reported bool          // a failure of this outage
 
 	mu        sync.Mutex

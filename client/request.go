@@ -33,7 +33,7 @@ func (c *Client) connect(ctx context.Context, u url.URL) (*line, error) {
 	query.Set("network", cmp.Or(query.Get("network"), "other"))
 	query.Set("resume", "1")
 	query.Set("reports", "1")
-	query.Set("waited", strconv.FormatInt(max(0, time.Since(c.down).Milliseconds()), 10))
+	query.Set("waited", strconv.FormatInt(time.Since(c.left).Milliseconds(), 10))
 	if c.options.ReportURL != "" {
 		query.Set("samples", "1")
 	}

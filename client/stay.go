@@ -53,7 +53,8 @@ func (c *Client) stay(ctx context.Context, handled <-chan struct{}) error {
 	defer reports.Wait()
 	reporting, endReports := context.WithCancel(ctx)
 	defer endReports()
-	for c.down = time.Now(); ; {
+	c.left = time.Now()
+	for down := c.left; ; {
 		opened, err := c.attempt(ctx, handled)
 		if ctx.Err() != nil {
 			return err
@@ -65,9 +66,10 @@ func (c *Client) stay(ctx context.Context, handled <-chan struct{}) error {
 			return err
 		}
 		if opened > 0 {
-			c.down = time.Now().Add(retry)
+			c.left = time.Now()
+			down = c.left.Add(retry)
 		} else {
-			c.reportAttempt(reporting, &reports, err, time.Since(c.down))
+			c.reportAttempt(reporting, &reports, err, time.Since(down))
 		}
 		if c.options.OnLost != nil {
 			c.options.OnLost(err, retry)

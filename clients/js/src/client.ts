@@ -92,6 +92,7 @@ export function newClient(url: string, options: Partial<Options> & Extension): C
   const nextReport: Record<string, number> = {}; // by stage
   let reached = ""; // the stage that the present attempt has reached
   let down = 0; // when the first attempt of this outage began, or 0
+  let left = Date.now(); // since when the client has had no connection
   let reported = false; // a failure of this outage
   let forbidden = false; // by the page's Content-Security-Policy
 
@@ -268,6 +269,7 @@ export function newClient(url: string, options: Partial<Options> & Extension): C
     for (const answer of answers.values()) answer(unsent("no_connection"));
     tooEarly = false;
     if (steady()) tries = 0;
+    if (opened) left = Date.now();
     opened = 0;
   }
 
@@ -380,7 +382,7 @@ export function newClient(url: string, options: Partial<Options> & Extension): C
     return urlWith({
       resume: 1,
       reports: 1,
-      ...!opened && { waited: waitedSince(down), page: pageId, samples: +!!options.reportUrl },
+      ...!opened && { waited: waitedSince(left), page: pageId, samples: +!!options.reportUrl },
       ping: "text",
       // A network asks for adaptive heartbeats, but Chrome stops an extension's worker after 30 s without a message.
       ...!page.chrome?.runtime?.id && { network: page.navigator?.connection?.type ?? "other" },

@@ -87,6 +87,12 @@ test("status sees what has not reached the application", { ...needsNode, concurr
       });
       assert.match(await site.expect("clients_reconnecting"), /whether an address flaps/);
     }),
+    drill("an address breaks its connections every 3 s", async site => {
+      const wire = await Wire.start(site.t, site.node.clients);
+      eachVictim(user => site.open(user, "1", {}, wire.address));
+      site.every(3000, () => { wire.cut(); });
+      await site.expect("clients_reconnecting");
+    }),
     drill("a cache gives users the token of another user", async site => {
       eachVictim(user => site.open(users + user, "1", {
         reportUrl: "/report",

@@ -69,6 +69,18 @@ test("a request says for how long the client has tried, but not for how long it 
   assert.ok(Number(w.socket.query.get("waited")) < 40_000, w.socket.url);
 }));
 
+test("the backoff after a short connection counts as waiting", inWorld(async w => {
+  await w.connect().next();
+  let took = 0;
+  for (let i = 0; i < 5; i++) {
+    w.socket.hello();
+    w.socket.end();
+    took = await w.next();
+  }
+  assert.ok(took > 3000);
+  assert.equal(w.socket.query.get("waited"), String(took));
+}));
+
 test("a sample goes through reportUrl, and a client ends its own report", inWorld(async w => {
   await w.connect({ reportUrl: "/report" }).next();
   assert.equal(w.socket.query.get("samples"), "1");

@@ -64,7 +64,7 @@ func (a *assessment) hiddenVictims(failures []*series) (users float64) {
 		if s.Reason == "head_too_large" {
 			strangers = s.counts.last(recentSteps).sum() / retries
 		}
-		if everyone := (key{Kind: kindConnections, App: s.App}); len(s.users) > 0 && s.Kind != pushdapi.RequestUnverified {
+		if everyone := (key{Kind: kindConnections, App: s.App}); len(s.users) > 0 && (s.Kind == pushdapi.RequestConnect || s.Kind == pushdapi.RequestInvalid) {
 			users = max(users, min(strangers+victims(failures), a.usualOf(everyone)-a.connected(s.App)))
 		}
 	}
