@@ -57,6 +57,7 @@ func (a *assessment) reported() map[string]int64 {
 
 // hiddenVictims estimates the users behind requests that are too large to name a user, or whose token nobody vouches
 // for. Anybody can send those, so they count only if a known client has the same failure, and as far as users are missing.
+// They overlap with the known clients, because a user can be known to one node and a stranger to the next.
 func (a *assessment) hiddenVictims(failures []*series) (users float64) {
 	const retries = 2 // of a client in recentSteps
 	for _, s := range failures {
@@ -65,7 +66,7 @@ func (a *assessment) hiddenVictims(failures []*series) (users float64) {
 			strangers = s.counts.last(recentSteps).sum() / retries
 		}
 		if everyone := (key{Kind: kindConnections, App: s.App}); len(s.users) > 0 && (s.Kind == pushdapi.RequestConnect || s.Kind == pushdapi.RequestInvalid) {
-			users = max(users, min(strangers+victims(failures), a.usualOf(everyone)-a.connected(s.App)))
+			users = max(users, min(strangers, a.usualOf(everyone)-a.connected(s.App)))
 		}
 	}
 	return math.Round(users)

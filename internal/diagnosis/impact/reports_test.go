@@ -113,6 +113,7 @@ func TestForeignTokensCountOnlyAsFarAsUsersAreMissing(t *testing.T) {
 	f(200, 1, none)
 	f(100, 0, none) // an event ends
 	f(140, 5, `^critical connects_refused: about (5\d|60) of`)
+	f(80, 50, `^critical connects_refused: about (5\d|6\d) of`) // the same users, on other nodes
 }
 
 func TestSamplesThroughReportURL(t *testing.T) {
