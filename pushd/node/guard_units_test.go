@@ -31,6 +31,8 @@ func TestProposedGuardIsCheckedAndStoredPortably(t *testing.T) {
 	if err != nil || len(info.Values) != 1 || info.Values[0].Guard != "drops.10s < 1000/s" {
 		t.Errorf("got %+v, %v; want a guard without the thousands separator", info, err)
 	}
+	txn.Guard = "handled.10s < 500ms"
+	set(t, client, txn)
 	txn.Guard = "conns > 1000"
 	if _, err := client.Txn(t.Context(), keeperapi.TxnRequest{Txn: txn, Ask: keeperapi.Ask{Why: "test"}}); err != nil {
 		t.Errorf("a guard that fails already stopped an emergency change: %v", err)
