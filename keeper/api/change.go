@@ -20,9 +20,10 @@ import (
 type change struct {
 	state.Command
 	ask      keeperapi.Ask
-	want     []keeperapi.Assign // of transactions and rollouts
-	all      bool               // break-glass: no node is asked about the values
-	intended bool               // the change may lock users out
+	want     []keeperapi.Assign   // of transactions and rollouts
+	tokens   []keeperapi.TokenSet // likewise
+	all      bool                 // break-glass: no node is asked about the values
+	intended bool                 // the change may lock users out
 	// refresh updates a Body that depends on the current values; it may be nil.
 	refresh func() error
 }
@@ -85,7 +86,7 @@ func (s *Server) txn(ctx context.Context, r *http.Request, who identity, b *keep
 		return nil, err
 	}
 	c := newChange(r, who, state.OpTxn, b.Ask, b.Txn)
-	c.want, c.all = b.Changes, b.NowAll
+	c.want, c.tokens, c.all = b.Changes, b.Tokens, b.NowAll
 	c.intended = b.Intended
 	var answer *keeperapi.Answer
 	if none := s.orphansOf(b.Changes); len(none) > 0 && !s.cfg.State.Answered(c.ID) {
@@ -96,7 +97,7 @@ func (s *Server) txn(ctx context.Context, r *http.Request, who identity, b *keep
 	if err != nil {
 		return nil, err
 	}
-	s.describeTokens(answer, b.Tokens)
+	describeTokens(answer, b.Tokens)
 	if !b.DryRun {
 		s.tokensChanged(ctx, who, b.Tokens)
 	}
@@ -154,7 +155,7 @@ func (s *Server) startRollout(ctx context.Context, r *http.Request, who identity
 		body := b.RolloutStart
 		body.Steps = steps
 		c := newChange(r, who, state.OpRolloutStart, b.Ask, body)
-		c.want = b.Changes
+		c.want, c.tokens = b.Changes, b.Tokens
 		c.intended = b.Intended
 		return s.commit(ctx, c, b.Guard)
 	}
@@ -169,7 +170,7 @@ func (s *Server) startRollout(ctx context.Context, r *http.Request, who identity
 		}
 	}
 	if err == nil {
-		s.describeTokens(answer, b.Tokens)
+		describeTokens(answer, b.Tokens)
 	}
 	return answer, err
 }
@@ -277,7 +278,7 @@ func (s *Server) away(f func(id string, labels map[string]string) bool) (names [
 
 // foresee judges a change before it is one: by the state, then by the nodes.
 func (s *Server) foresee(ctx context.Context, c *change, guarded string, out *keeperapi.Answer) error {
-	if err := c.checkScopes(); err != nil {
+	if err := cmp.Or(c.checkScopes(), s.checkNodesKeepAccess(c.tokens)); err != nil {
 		return err
 	}
 	stamped := c.Command
@@ -459,7 +460,27 @@ func (s *Server) deltasOf(c *change, events []keeperapi.Event) []keeperapi.Delta
 			events = append(events, keeperapi.Event{Kind: keeperapi.KindRollback, Knob: a.Knob, Scope: a.Scope, Old: a.Value, Value: s.cfg.State.Says(a.Scope, a.Knob)})
 		}
 	}
+	events = slices.Clone(events)
+	for i := range events {
+		e := &events[i]
+		for _, a := range c.want {
+			if a.Lasting && e.Deadline != 0 && a.Knob == e.Knob && a.Scope == e.Scope { // the event has only the temporary value
+				e.Old, e.Value = s.lastingBefore(e), a.Value
+			}
+		}
+	}
 	return s.deltas(events)
+}
+
+// lastingBefore returns the lasting value of an event's place before the event, which may be of a preview.
+func (s *Server) lastingBefore(e *keeperapi.Event) string {
+	values, _, _ := s.cfg.State.Values()
+	old := values[e.Scope][e.Knob]
+	changes, _, _ := s.cfg.State.History(e.Knob)
+	if i := slices.IndexFunc(changes, func(c keeperapi.Change) bool { return c.Revision == e.Revision && c.Scope == e.Scope }); i >= 0 {
+		old = changes[i].Old
+	}
+	return cmp.Or(old.Lasting(), &keeperapi.Value{}).Value
 }
 
 func (s *Server) deltas(events []keeperapi.Event) []keeperapi.Delta {

@@ -182,7 +182,8 @@ func (s *Server) audit(r *http.Request) (any, error) {
 func (s *Server) tokens(*http.Request) (any, error) {
 	all := list(s.cfg.Sessions.Tokens())
 	for i := range all {
-		all[i].Hash = ""
+		using := s.cfg.Sessions.Using(all[i].Name)
+		all[i].Hash, all[i].Nodes = "", using[:min(len(using), keeperapi.NamesMax)]
 	}
 	return all, nil
 }

@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
-	"github.com/pushfleet/pushfleet/keeper/nodes"
 )
 
 func mayChangeTokens(who identity, tokens []keeperapi.TokenSet) error {
@@ -28,13 +27,33 @@ func endsSessions(t keeperapi.TokenSet) bool {
 	return t.Remove || !t.Role.Allows(keeperapi.RoleOperate)
 }
 
-// describeTokens adds changes of tokens to an answer, and warns if nodes need one of them.
-func (s *Server) describeTokens(a *keeperapi.Answer, tokens []keeperapi.TokenSet) {
+// checkNodesKeepAccess refuses to take a token from nodes, because no later change could reach them. Only a connected
+// node shows which token it has, so an offline node protects each token that a node may have used.
+func (s *Server) checkNodesKeepAccess(tokens []keeperapi.TokenSet) error {
+	if !slices.ContainsFunc(tokens, endsSessions) {
+		return nil
+	}
+	hosts := s.cfg.State.Trust().States() // these have tokens of their own
+	offline := s.away(func(id string, _ map[string]string) bool { return hosts[id] == "" })
+	for _, t := range s.cfg.Sessions.Tokens() {
+		ends := slices.ContainsFunc(tokens, func(next keeperapi.TokenSet) bool { return next.Name == t.Name && endsSessions(next) })
+		if !ends || !t.Role.Allows(keeperapi.RoleOperate) {
+			continue
+		}
+		if using := s.cfg.Sessions.Using(t.Name); len(using) > 0 {
+			return refuse(keeperapi.CodePreflight, "nothing was changed, because %s reaches the keepers with the token %s: give the nodes another token first", using[0], t.Name)
+		}
+		if len(offline) > 0 && t.Used != nil {
+			return refuse(keeperapi.CodePreflight, "nothing was changed, because %s is offline and may need the token %s: start the node, or run pushctl keeper tokens remove %[2]s", offline[0], t.Name)
+		}
+	}
+	return nil
+}
+
+// describeTokens adds changes of tokens to an answer.
+func describeTokens(a *keeperapi.Answer, tokens []keeperapi.TokenSet) {
 	for i, t := range withoutHashes(tokens) {
 		a.TokenChanges = append(a.TokenChanges, keeperapi.TokenDelta{TokenSet: t, Existed: tokens[i].Hash == ""})
-		if using := s.cfg.Sessions.Using(t.Name); endsSessions(t) && len(using) > 0 {
-			a.Warnings = append(a.Warnings, nodes.Warnings(map[string][]string{"the node can no longer reach the keepers with its token " + t.Name: using})...)
-		}
 	}
 }
 

@@ -161,6 +161,8 @@ type Token struct {
 	// Used is when and from where it last let somebody in, nil for never; up to
 	// a minute late after a change of leader.
 	Used *TokenUse `json:"used,omitempty"`
+	// Nodes are the connected nodes that reach the keepers with it, at most NamesMax. Only the list of tokens has them.
+	Nodes []string `json:"nodes,omitempty"`
 }
 
 // TokensHash tells lists of tokens apart by what nodes hold of them.
