@@ -132,4 +132,6 @@ const LoadExhaustedQuota = "cpu.exhausted_quota"
 const (
 	LoadSettingsApplied = "settings.applied" // the last revision whose settings were in force
 	LoadSettingsFailed  = "settings.failed"  // the last revision whose settings could not be applied, if any
+
+	LoadSettingsOverridden = "settings.overridden" // how many of them a flag or variable gives another value, if any
 )

@@ -12,6 +12,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/config/settings"
 	"github.com/pushfleet/pushfleet/internal/security/identity"
+	"github.com/pushfleet/pushfleet/internal/text/textlist"
 )
 
 // The copies of the item "settings" in the state directory.
@@ -83,6 +84,29 @@ func (c *Config) Overridden(before, after []byte) (all []string) {
 		}
 	}
 	return all
+}
+
+// CountOverridden returns to how many keys of the item a variable or flag gives another value.
+func (c *Config) CountOverridden() (count int) {
+	for _, key := range nodeconfig.LiveKeys() {
+		given := c.given(key)
+		if !slices.ContainsFunc(given, func(v pushdapi.SettingValue) bool { return v.Source == pushdapi.SourceSettings }) {
+			continue
+		}
+		strongest := given[len(given)-1].Source
+		entriesOf := func(source string) (entries []string) { // a flag can be repeated
+			for _, v := range given {
+				if v.Source == source {
+					entries = append(entries, textlist.Split(v.Value)...)
+				}
+			}
+			return slices.Sorted(slices.Values(entries))
+		}
+		if !slices.Equal(entriesOf(pushdapi.SourceSettings), entriesOf(strongest)) {
+			count++
+		}
+	}
+	return count
 }
 
 // OwnSettings returns the values that a host from pushctl init or join has for the item's keys without the item,

@@ -4,6 +4,7 @@ package converge
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -87,6 +88,9 @@ func (s *Settings) AddProgress(load map[string]float64) {
 	load[pushdapi.LoadSettingsApplied] = float64(s.appliedAt.Load())
 	if failed := s.failedAt.Load(); failed > s.appliedAt.Load() {
 		load[pushdapi.LoadSettingsFailed] = float64(failed)
+	}
+	if count := cmp.Or(s.Adopted(), s.c.Node).CountOverridden(); count > 0 {
+		load[pushdapi.LoadSettingsOverridden] = float64(count)
 	}
 }
 

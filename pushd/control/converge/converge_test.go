@@ -59,6 +59,16 @@ func TestOnlyWorkingSettingsBecomePermanent(t *testing.T) {
 
 	s := start("file")
 	f(s, "cors.allow_origins = ['https://a.test']", 0, false) // the flag wins
+	overridden := func(want float64) {
+		t.Helper()
+		load := map[string]float64{}
+		if s.AddProgress(load); load[pushdapi.LoadSettingsOverridden] != want {
+			t.Errorf("the load is %v, want %v overridden settings", load, want)
+		}
+	}
+	overridden(1)
+	f(s, "cors.allow_origins = ['*']", 0, false)
+	overridden(0)
 	f(s, "listen = ['nonsense']", 0, true)
 	f(s, "presence.groups = ['good']", 1, false)
 	start("good").Run(stopped)
