@@ -129,6 +129,9 @@ func unreachableHint(u *unreachable) string {
 	return "  start a keeper    systemctl start keeper     pushd without --keeper embeds one\n" + elsewhere + local
 }
 
+// withOn is how a command without a file narrows a change.
+const withOn = "--on SCOPE"
+
 // refused adds the next step to a keeper's refusal.
 func (f *Fleet) refused(ctx context.Context, err error, e *keeperapi.Error) error {
 	if f.guessed && wantsTLS(e) {
@@ -143,6 +146,9 @@ func (f *Fleet) refused(ctx context.Context, err error, e *keeperapi.Error) erro
 	case keeperapi.CodeRevision:
 		hint = f.whoChanged(ctx, e.Knob) + hint
 	case keeperapi.CodePreflight:
+		if f.name == "apply" || f.name == "knob import" {
+			hint = strings.Replace(hint, withOn, "a narrower table in the file", 1)
+		}
 		hint = refusals(e) + hint
 	}
 	if hint = unsaid(hint, e.Message+" pushctl "+f.name); hint == "" {
@@ -204,7 +210,7 @@ func refusalHint(e *keeperapi.Error, need keeperapi.Role) string {
 		if reason := e.Refused[0].Reason; strings.Contains(reason, "inbox.trim_max") || strings.Contains(reason, "for all nodes at once") {
 			return "" // a limit of the store has no scope, and the reason names the next command
 		}
-		return "  nothing was changed; choose another value, or exclude these nodes with --on SCOPE"
+		return "  nothing was changed; choose another value, or exclude these nodes with " + withOn
 	case keeperapi.CodeFrozen:
 		return "  list freezes      pushctl knob freezes\n  unfreeze          pushctl knob thaw NAME     NAME as listed, or '*' for all"
 	case keeperapi.CodeNoLeader, keeperapi.CodeNotLeader:

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/urfave/cli/v2"
@@ -24,7 +25,7 @@ func Apply(e *app.Env) *cli.Command {
 		UsageText: "pushctl apply FILE… [--check] [--prune] [--plan STEPS] [--why TEXT] …\npushctl apply --undo REV",
 		Description: `"pushctl config export" writes such a file. Later files override earlier ones, and "-" is the standard input. The command shows its plan, and then records all changes as one revision, or none. What the files omit is reported, and stays unless you add --prune. The secret of a new API token is printed once. Knobs need the role operate, and everything else needs admin.
 
-With --plan or --guard, the change is a rollout like that of "pushctl knob set", and is undone whole if it hurts users. Exit status 3 means that the change is committed, but some nodes have not applied it.
+A running rollout of what the files decide refuses them. With --plan or --guard, the change is a rollout like that of "pushctl knob set", and is undone whole if it hurts users. Exit status 3 means that the change is committed, but some nodes have not applied it, also if they are offline or the command is repeated.
 
   pushctl apply fleet.toml --check
   pushctl apply fleet.toml staging.toml --prune --why 'commit 4f2c1'
@@ -56,7 +57,7 @@ func knobImportCommand(e *app.Env) *cli.Command {
 
 func applyFlags() []cli.Flag {
 	return slices.Concat([]cli.Flag{
-		&cli.BoolFlag{Name: "check", Usage: "like --dry-run, but exit with status 1 if the fleet differs"},
+		&cli.BoolFlag{Name: "check", Usage: "like --dry-run, but exit with status 1 if the keepers or the nodes differ"},
 		&cli.BoolFlag{Name: "prune", Usage: "remove what the files omit"},
 	}, rolloutFlags(), emergencyFlags(), changeFlags())
 }
@@ -70,21 +71,54 @@ func applyFiles(read readState) func(*app.Fleet, *cli.Context) error {
 			return err
 		}
 		want, err := fleetfile.Load(c.Args().Slice(), f.In)
-		if err != nil {
+		mistakes, _ := errors.AsType[fleetfile.Mistakes](err)
+		if err != nil && (mistakes == nil || len(want) == 0) {
 			return err
 		}
-		ch.file, err = app.AskWithNode(c.Context, f, func() (*fleetfile.Plan, error) {
+		plan := func() (*fleetfile.Plan, error) {
 			state, err := read(c.Context, f.Client, f.Read)
 			if err != nil {
 				return nil, err
 			}
 			return fleetfile.Compare(state, want, fleetfile.Options{Prune: c.Bool("prune"), Now: f.Now(), Getenv: f.Getenv})
-		})
+		}
+		ch.file, err = app.AskWithNode(c.Context, f, plan)
+		if mistakes != nil {
+			more, _ := errors.AsType[fleetfile.Mistakes](err)
+			return append(mistakes, more...)
+		}
+		if err == nil && len(ch.file.Rollouts()) > 0 {
+			if err = ch.abortRollouts(f, c); err == nil {
+				ch.file, err = plan()
+			}
+		}
 		if err != nil {
 			return err
 		}
-		return ch.apply(f, c)
+		if err := ch.apply(f, c); err != nil {
+			return err
+		}
+		waits := ch.ask.WaitMS > 0 && c.Command.Name == "apply" // for knob import, as for knob set, an offline node is no failure
+		if !waits && !c.Bool("check") {
+			return nil
+		}
+		return checkNodes(f, c, ch.file.Governs)
 	}
+}
+
+// abortRollouts ends the rollouts that are in the file's way. It refuses the file instead, except in an emergency.
+func (ch *change) abortRollouts(f *app.Fleet, c *cli.Context) error {
+	for _, id := range ch.file.Rollouts() {
+		if !ch.NowAll || ch.ask.DryRun {
+			return &keeperapi.Error{Code: keeperapi.CodeRollout,
+				Message: fmt.Sprintf("nothing was changed, because the rollout %s is still changing what the file decides: wait for it, or run pushctl knob rollout abort %[1]s", id)}
+		}
+		if _, err := f.AbortRollout(c.Context, id, keeperapi.RolloutMoveRequest{Ask: keeperapi.Ask{Why: ch.ask.Why}}); err != nil {
+			return err
+		}
+		fmt.Fprintln(f.Err, table.Safe("aborted the rollout "+id))
+	}
+	return nil
 }
 
 // apply submits the changes that ch.file has planned.
@@ -170,10 +204,14 @@ func undo(f *app.Fleet, c *cli.Context) error {
 	a, err := changeKnobs(c.Context, f, nil, true, ask, func(ask keeperapi.Ask) (*keeperapi.Answer, error) {
 		return f.Undo(c.Context, keeperapi.UndoRequest{Revision: revision, IfRev: ifRev(c), Ask: ask})
 	})
+	if refusal, ok := errors.AsType[*keeperapi.Error](err); ok && refusal.Code == keeperapi.CodeNotFound {
+		return app.Advise(errors.New("the keepers are too old for --undo"),
+			"  undo the change   apply the earlier file, or run pushctl knob rollback "+strconv.FormatUint(max(revision, 1)-1, 10))
+	}
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(f.Print(appliedView(f, a, "", &fleetfile.Plan{})), lagging(a)); err != nil {
+	if err := cmp.Or(f.Print(appliedView(f, a, "", &fleetfile.Plan{})), laggingFile(a)); err != nil {
 		return err
 	}
 	var knobs []string

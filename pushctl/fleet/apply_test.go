@@ -124,8 +124,8 @@ func TestExportWithAnOverlayMakesAnotherFleet(t *testing.T) {
 	pair, production, staging := tlstest.New(t).Issue(t.TempDir(), "own.example"), newOperator(t), newOperator(t)
 	secrets := map[string]string{
 		"certificates": read(t, pair.Cert) + read(t, pair.Key), "client_ca": read(t, pair.CA), "token_secret": "s3cret of at least thirty-two bytes\n",
-		"token_keys":      `{"keys":[{"kty":"oct","kid":"a","k":"czNjcmV0IG9mIGF0IGxlYXN0IHRoaXJ0eS10d28gYnl0ZXM"}]}`,
-		"webhook.secrets": hookSecret, "webhook.headers.Authorization": "Bearer s3cret",
+		"token_keys":  `{"keys":[{"kty":"oct","kid":"a","k":"czNjcmV0IG9mIGF0IGxlYXN0IHRoaXJ0eS10d28gYnl0ZXM"}]}`,
+		"webhook.url": backEnd.URL, "webhook.secrets": hookSecret, "webhook.headers.Authorization": "Bearer s3cret",
 		"apps.shop.secrets": hookSecret + "\n", "apps.shop.url": backEnd.URL + "/?key=s3cret", "pusher.legacy.secrets": "s3cret-s3cret-s3cret",
 		"domains.push.example.com.eab_key": "czNjcmV0LXMzY3JldC1zM2NyZXQ",
 	}
@@ -180,7 +180,7 @@ role = "read"
 		production.file("secrets/"+name, content)
 		staging.file("secrets/"+name, content)
 	}
-	staging.run("apply "+files, 1, "staging.toml:6: the variable HOOK is missing")
+	staging.run("apply "+files, 1, "staging.toml:6: the variable HOOK is empty or not set")
 	staging.env["HOOK"] = hookSecret
 	production.run("apply --check --prune "+filepath.Join(production.dir, "fleet.toml"), 0, "nothing to change")
 	staging.run("apply --check "+files, 1, "+ token shop: publish", "+ deny: 192.0.2.0/24", "the fleet differs")
@@ -215,7 +215,7 @@ func TestApplyIsAllOrNothing(t *testing.T) {
 	refused("queue.byte_max = '1MiB'", `bad.toml:6: there is no key "queue.byte_max"; did you mean queue.bytes_max?`)
 	refused("cors.allow_origin = []", "bad.toml:6:", "did you mean cors.allow_origins?")
 	refused("queue.bytes_max = 1", "bad.toml:6:", "out of range")
-	refused("config.webhook.url = 'ftp://example.com'", "would reject the change")
+	refused("config.webhook.url = 'ftp://example.com'", "would reject the change", "with a narrower table in the file")
 	o.run("knob freeze queue.messages_max --why measuring", 0)
 	refused("", "is frozen by", "measuring")
 	o.run("apply "+o.file("other", "[fleet]\nqueue.messages_max = 100\ngc.percent = 80"), 0, "1 change")

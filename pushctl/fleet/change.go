@@ -47,6 +47,10 @@ func (ch *change) submit(f *app.Fleet, c *cli.Context) error {
 			return f.StartRollout(c.Context, keeperapi.RolloutRequest{RolloutStart: start, Ask: ask})
 		}
 	}
+	behind := lagging
+	if ch.file != nil {
+		send, behind = concealing(ch.file, send), laggingFile
+	}
 	a, err := changeKnobs(c.Context, f, knobsOf(ch.Changes), ch.file != nil, ask, send)
 	if err != nil {
 		return err
@@ -79,7 +83,7 @@ func (ch *change) submit(f *app.Fleet, c *cli.Context) error {
 		}
 		err = follow(f, c.Context, a.Rollout, false, restart)
 	}
-	if err = cmp.Or(err, lagging(a)); err != nil {
+	if err = cmp.Or(err, behind(a)); err != nil {
 		return err
 	}
 	return awaitSettingsOf(f, c, knobsOf(ch.Changes), ask)
@@ -91,6 +95,17 @@ type sendChange func(keeperapi.Ask) (*keeperapi.Answer, error)
 func sendTxn(c *cli.Context, f *app.Fleet, t keeperapi.Txn) sendChange {
 	return func(ask keeperapi.Ask) (*keeperapi.Answer, error) {
 		return f.Txn(c.Context, keeperapi.TxnRequest{Txn: t, Ask: ask, Intended: c.Bool("intended")})
+	}
+}
+
+// concealing keeps the values of a file's references out of the responses.
+func concealing(p *fleetfile.Plan, send sendChange) sendChange {
+	return func(ask keeperapi.Ask) (*keeperapi.Answer, error) {
+		a, err := send(ask)
+		if err == nil {
+			p.Conceal(a)
+		}
+		return a, err
 	}
 }
 

@@ -36,7 +36,7 @@ func awaitSettingsOf(f *app.Fleet, c *cli.Context, knobs []string, ask keeperapi
 	if c.IsSet("wait") {
 		wait = c.Duration("wait")
 	}
-	if !slices.Contains(knobs, keeperapi.ConfigPrefix+configitem.Settings) || ask.DryRun || c.Bool("no-wait") || wait == 0 {
+	if !slices.Contains(knobs, settingsKnob) || ask.DryRun || c.Bool("no-wait") || wait == 0 {
 		return nil
 	}
 	return awaitSettings(c.Context, f, time.Now().Add(wait))
@@ -118,7 +118,7 @@ func (s switching) update(nodes []keeperapi.NodeInfo) (failed []string) {
 
 func awaitSettings(ctx context.Context, f *app.Fleet, deadline time.Time) error {
 	var nodes []keeperapi.NodeInfo
-	history, err := f.History(ctx, keeperapi.ConfigPrefix+configitem.Settings, keeperapi.Read{})
+	history, err := f.History(ctx, settingsKnob, keeperapi.Read{})
 	if err == nil {
 		nodes, err = f.Nodes(ctx, keeperapi.Read{})
 	}

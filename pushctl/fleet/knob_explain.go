@@ -30,10 +30,11 @@ func knobExplainCommand(e *app.Env) *cli.Command {
 		UsageText: "pushctl knob explain [NAME] [--node NODE] [--local]",
 		Description: `Without NAME, the command lists the start settings and knobs that are not at their default, each with its value in effect, its source and the values that it overrides. "-o wide" and "-o json" list all. From highest to lowest priority, the sources are a knob or item of the keepers, a flag, a variable (from /etc/default/pushd), the item "settings", the configuration file and the default.
 
-NAME is a knob, an item, or the key, flag or variable of a start setting. For a knob or an item, the command also shows its value in each scope. From highest to lowest priority, the scopes are "canary" (a running rollout), "node", "group" (nodes with a label; the newest value applies) and "fleet".
+NAME is a knob, an item, or the key, variable or flag of a start setting. Write a flag without its dashes. For a knob or an item, the command also shows its value in each scope. From highest to lowest priority, the scopes are "canary" (a running rollout), "node", "group" (nodes with a label; the newest value applies) and "fleet".
 
   pushctl knob explain
   pushctl knob explain listen_tls
+  pushctl knob explain state-dir
   pushctl knob explain queue.messages_max --node gw-3`,
 		// Not the global --node: a node is called by its name here.
 		Flags: []cli.Flag{&cli.StringFlag{Name: "node", Usage: "explain the value on `NODE`"},

@@ -11,6 +11,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 	"github.com/pushfleet/pushfleet/pushctl/app"
+	"github.com/pushfleet/pushfleet/pushctl/table"
 )
 
 func TestExplainAsksTheNodes(t *testing.T) {
@@ -52,4 +53,13 @@ func TestExplainAsksTheNodes(t *testing.T) {
 	}
 	f("knob explain conns.maxx", app.ExitFailed, "did you mean conns.max")
 	f("knob explain nothing --local", app.ExitFailed, "there is no setting")
+}
+
+func TestSettingPointsToTheItemOfItsName(t *testing.T) {
+	if text := strings.Join(table.Declaration(declared("apps")), "\n"); !strings.Contains(text, "pushctl knob explain config.apps") {
+		t.Error(text)
+	}
+	if k := declared("state-dir"); k == nil || strings.Contains(strings.Join(table.Declaration(k), "\n"), "see also") {
+		t.Errorf("state-dir is %v", k)
+	}
 }

@@ -176,22 +176,27 @@ func answerView(f *app.Fleet, a *keeperapi.Answer, terms string) *app.View {
 
 // lagging names the nodes that have not applied a change.
 func lagging(a *keeperapi.Answer) error {
-	p := a.Applied
-	if p == nil || p.Applied >= p.Of && len(p.Nacked) == 0 {
-		return nil
-	}
 	undo := []string{"pushctl knob rollback", strconv.FormatUint(a.Revision-1, 10)}
 	for _, d := range a.Changes {
 		if !slices.Contains(undo, d.Knob) {
 			undo = append(undo, d.Knob)
 		}
 	}
-	if len(a.TokenChanges) > 0 {
-		undo = []string{"pushctl apply --undo", table.Rev(a.Revision)}
+	return laggingWith(a.Applied, strings.Join(undo, " "))
+}
+
+// laggingFile is lagging for the change of a file.
+func laggingFile(a *keeperapi.Answer) error {
+	return laggingWith(a.Applied, "pushctl apply --undo "+table.Rev(a.Revision))
+}
+
+func laggingWith(p *keeperapi.Applied, undo string) error {
+	if p == nil || p.Applied >= p.Of && len(p.Nacked) == 0 {
+		return nil
 	}
 	err := fmt.Errorf("%s is committed, but %d of %s not applied it", table.Rev(p.Revision), p.Of-p.Applied, have(p.Of))
 	return app.Advise(app.Partial(err), "  check the nodes   pushctl nodes\n"+
-		"  undo the change   "+strings.Join(undo, " "))
+		"  undo the change   "+undo)
 }
 
 // have makes a count of nodes the subject of a sentence.

@@ -9,6 +9,7 @@ import (
 	"io"
 	"maps"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -62,22 +63,25 @@ func (f File) Scopes() []keeperapi.Scope {
 	return slices.DeleteFunc(all, func(s keeperapi.Scope) bool { return s == tokens })
 }
 
-// Load reads files, of which "-" is the standard input. Later files override earlier ones.
+// Load reads files, of which "-" is the standard input. Later files override earlier ones. With an error of the type
+// Mistakes, it also returns the correct entries, in which Compare can find more.
 func Load(names []string, stdin io.Reader) (File, error) {
-	f := File{}
+	f, all := File{}, Mistakes{}
 	for i, name := range names {
 		text, err := textfile.ReadTextArgument(name, stdin, textfile.BytesMax)
 		if err == nil {
 			err = f.Overlay(name, text)
 		}
-		if err != nil {
+		if mistakes, ok := errors.AsType[Mistakes](err); ok {
+			all = append(all, mistakes...)
+		} else if err != nil {
 			return nil, err
 		}
-		if len(f) == 0 && i < len(names)-1 { // as after a failed command before a pipe
+		if len(f)+len(all) == 0 && i < len(names)-1 { // as after a failed command before a pipe
 			return nil, fmt.Errorf("%s is empty, so the later files have nothing to override: check it", name)
 		}
 	}
-	return f, nil
+	return f, all.err()
 }
 
 // Overlay adds the text of a file. Tables are merged key by key, and all other values are replaced.
@@ -96,11 +100,11 @@ func (f File) Overlay(name string, text []byte) error {
 	delete(top, "format")
 	p := &parser{into: f, name: name, text: text, lines: tomltext.Lines(text), seen: File{}}
 	for _, key := range sorted(top) {
-		if err := p.top(key, top[key]); err != nil {
-			return err
+		if !p.mistakes.full() {
+			p.mistakes.add(p.top(key, top[key]))
 		}
 	}
-	return nil
+	return p.mistakes.err()
 }
 
 func sorted[V any](m map[string]V) []string { return slices.Sorted(maps.Keys(m)) }
@@ -111,6 +115,7 @@ type parser struct {
 	name       string
 	text       []byte
 	lines      map[string]int
+	mistakes   Mistakes
 }
 
 // where falls back to the line of an inline table.
@@ -138,6 +143,13 @@ func isOmit(value any) bool {
 	return ok && len(t) == 1 && t["omit"] == true
 }
 
+var labelScope = regexp.MustCompile(`^[\w.:/@-]+=[\w.:/@-]+$`)
+
+// omitsNothing is the error for an omit without an earlier value, which is most likely a typo.
+func (p *parser) omitsNothing(path, name string, earlier []string) error {
+	return p.errorAt(path, "no earlier file has %.100q, so there is nothing to omit%s", name, suggest(name, earlier, "remove the line"))
+}
+
 func (p *parser) top(key string, value any) error {
 	t, isTable := value.(table)
 	scope := keeperapi.Scope(key)
@@ -147,31 +159,38 @@ func (p *parser) top(key string, value any) error {
 		return p.entry(keeperapi.Fleet, key, domainsKnob, t)
 	case !isTable || scope != keeperapi.Fleet && scope != tokens && (label == "" || labelValue == ""):
 		return p.errorAt(key, "%.100s is not a scope%s", key, suggest(key, []string{"fleet", domains, string(tokens)}, `put values under [fleet], ["app=shop"] or ["node=gw-3"]`))
+	case scope != keeperapi.Fleet && scope != tokens && !labelScope.MatchString(key):
+		return p.errorAt(key, "%.100q is not a scope: write NAME=VALUE without spaces, and with only letters, digits and _.:/@-", key)
+	case isOmit(t) && p.into[scope] == nil:
+		var earlier []string
+		for scope := range p.into {
+			earlier = append(earlier, string(scope))
+		}
+		return p.omitsNothing(key, key, slices.Sorted(slices.Values(earlier)))
 	case isOmit(t):
 		delete(p.into, scope)
 		return nil
 	case p.into[scope] == nil:
 		p.into[scope] = map[string]Entry{}
 	}
-	return p.flatten(scope, "", t)
+	p.flatten(scope, "", t)
+	return nil
 }
 
 // flatten finds the entries of a scope. Their names may be dotted, quoted or tables.
-func (p *parser) flatten(scope keeperapi.Scope, prefix string, t table) error {
+func (p *parser) flatten(scope keeperapi.Scope, prefix string, t table) {
 	for _, key := range sorted(t) {
+		if p.mistakes.full() {
+			return
+		}
 		name := prefix + key
-		var err error
 		below, isTable := t[key].(table)
 		if isTable && len(below) > 0 && scope != tokens && !configitem.IsKnob(name) && !isOmit(below) && prefix != keeperapi.ConfigPrefix {
-			err = p.flatten(scope, name+".", below)
+			p.flatten(scope, name+".", below)
 		} else if !isTable || len(below) > 0 || scope == tokens || prefix == keeperapi.ConfigPrefix || configitem.IsKnob(name) {
-			err = p.entry(scope, string(scope)+"."+name, name, t[key])
-		}
-		if err != nil {
-			return err
+			p.mistakes.add(p.entry(scope, string(scope)+"."+name, name, t[key]))
 		}
 	}
-	return nil
 }
 
 func (p *parser) entry(scope keeperapi.Scope, path, name string, value any) (err error) {
@@ -185,21 +204,26 @@ func (p *parser) entry(scope keeperapi.Scope, path, name string, value any) (err
 	}
 	p.seen.put(scope, name, Entry{})
 	item, isItem := configitem.OfKnob(name)
-	switch {
+	earlier := p.into[scope][name].Value
+	switch inherits := scope != keeperapi.Fleet && scope != tokens && isSetting(name); {
+	case isOmit(value) && earlier == nil && !inherits:
+		return p.omitsNothing(path, name, sorted(p.into[scope]))
 	case isOmit(value):
 		value = omit{}
 	case scope == tokens:
 		value, err = p.fields(path, value, tokenFields())
 	case isItem:
-		value, err = p.item(path, item, value)
+		value, err = p.item(path, item, value, earlier)
 	default:
 		value = settings.AsWritten(p.text, name, value)
 	}
-	p.into.put(scope, name, Entry{merge(p.into[scope][name].Value, value), p.where(path)})
+	if err == nil {
+		p.into.put(scope, name, Entry{merge(earlier, value), p.where(path)})
+	}
 	return err
 }
 
-func (p *parser) item(path string, item configitem.Item, value any) (any, error) {
+func (p *parser) item(path string, item configitem.Item, value, earlier any) (any, error) {
 	t, isTable := value.(table)
 	switch {
 	case item.Name == configitem.Settings:
@@ -211,12 +235,20 @@ func (p *parser) item(path string, item configitem.Item, value any) (any, error)
 	case !item.Named || !isTable:
 		return p.fields(path, value, item.Fields())
 	}
+	before, _ := earlier.(table)
 	for _, name := range sorted(t) {
 		var err error
-		if isOmit(t[name]) {
+		switch {
+		case !isOmit(t[name]):
+			t[name], err = p.fields(path+"."+name, t[name], item.Fields())
+		case before[name] == nil:
+			err = p.omitsNothing(path+"."+name, name, sorted(before))
+		default:
 			t[name] = omit{}
-		} else if t[name], err = p.fields(path+"."+name, t[name], item.Fields()); err != nil {
-			return nil, err
+		}
+		if err != nil {
+			p.mistakes.add(err)
+			delete(t, name)
 		}
 	}
 	return t, nil
@@ -228,14 +260,19 @@ func (p *parser) fields(path string, value any, known []string) (any, error) {
 	if !isTable {
 		return nil, p.errorAt(path, "%.100s must be a table", path)
 	}
+	var unknown error // the last is returned, so that the caller drops the table
 	for _, field := range sorted(t) {
 		if _, nested := t[field].(table); !slices.Contains(known, field) {
 			advice := "use " + strings.Join(known, ", ")
 			if nested {
 				advice = "put a name with dots in quotes"
 			}
-			return nil, p.errorAt(path+"."+field, "there is no key %.100q in [%.100s]%s", field, path, suggest(field, known, advice))
+			p.mistakes.add(unknown)
+			unknown = p.errorAt(path+"."+field, "there is no key %.100q in [%.100s]%s", field, path, suggest(field, known, advice))
 		}
+	}
+	if unknown != nil {
+		return nil, unknown
 	}
 	return p.value(path, t)
 }

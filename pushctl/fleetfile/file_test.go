@@ -128,7 +128,14 @@ func TestMistakesAreRefusedWithTheirLine(t *testing.T) {
 	f("[fleet]\nconfig.token_secret = { file = 'a', if_mising = 'keep' }", "did you mean if_missing?")
 	f("[fleet]\nconfig.token_secret = { file = 'a', env = 'B' }", "either a file or a variable")
 	f("[fleet]\nconfig.token_secret = { file = '/dev/null' }", "is empty")
-	f("[fleet]\nconfig.deny = ['192.0.2.1', 'nobody']", "f0:3: deny: the entry on line 2")
+	f("[fleet]\nconfig.deny = ['192.0.2.1', 'nobody']", `f0:3: config.deny: "nobody" is not an address`)
+	f("[fleet]\nqueue.messages_max = [3]", "f0:3: queue.messages_max takes one value, not a list")
+	f("[fleet]\nqueue.messages_max = true", "f0:3: queue.messages_max cannot be true")
+	f("['app = shop']\na.b = 1", `f0:2: "app = shop" is not a scope: write NAME=VALUE without spaces`)
+	f("[fleet]\nconfig.token_secret = { env = 'EMPTY' }", "the variable EMPTY is empty or not set")
+	f("'app=shpo' = { omit = true }", `f0:2: no earlier file has "app=shpo"`)
+	f("tokens.x.omit = true", "nothing to omit")
+	f("fleet.config.apps.x.omit = true", "nothing to omit")
 	f("[tokens.x]\nrole = 'publish'\nuser = ['a']", "f0:4: there is no key \"user\" in [tokens.x]; did you mean users?")
 	f("[tokens.x]\nrole = 'publish'\nusers = []", "users: the list is empty")
 	f("[tokens.x]\nrole = 'read'\nexpires = '90d'", "expires is not a date")
@@ -141,6 +148,27 @@ func TestMistakesAreRefusedWithTheirLine(t *testing.T) {
 		fmt.Fprintf(&many, "['n=%d']\na.b = 2\n", i)
 	}
 	f(many.String(), "1001 changes exceed")
+}
+
+func TestAllMistakesAreReportedInTheOrderOfLines(t *testing.T) {
+	_, err := planOf(newState(), false, `[fleet]
+zzz = 1
+config.certificates = [{ file = 'no/b' }, { file = 'no/c' }]
+aaa = 1
+[fleet.config.webhook]
+url = { env = 'U' }
+secrets = [{ env = 'S' }]
+[tokens.b]
+role = 'none'
+[tokens.a]`)
+	var lines []int
+	for _, text := range strings.Split(fmt.Sprint(err), "\n  ")[1:] {
+		_, line := positionOf(text)
+		lines = append(lines, line)
+	}
+	if !cmp.Equal(lines, []int{2, 3, 3, 4, 6, 7, 8, 10}) {
+		t.Error(err)
+	}
 }
 
 // Whatever the keepers hold is no difference from its own export, with or without --prune.

@@ -15,6 +15,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/config/configitem"
 	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
+	"github.com/pushfleet/pushfleet/internal/security/redact"
 	"github.com/pushfleet/pushfleet/internal/text/textlist"
 )
 
@@ -40,6 +41,8 @@ type Plan struct {
 	Unread  bool // see Options.Getenv
 
 	state *State
+	want  File
+	prune bool
 }
 
 // ItemChange is a new version of an item in a scope. An empty template removes the item.
@@ -48,12 +51,14 @@ type ItemChange struct {
 	Item     configitem.Item
 	Template []byte
 	Where    string
+	private  bool // a reference gives a value that the keepers would show
 }
 
 type planner struct {
 	Options
 	Plan
-	have, want File
+	have     File
+	mistakes Mistakes
 }
 
 func (p *Plan) note(format string, args ...any) {
@@ -89,7 +94,7 @@ func (pl *planner) wanted(scope keeperapi.Scope, name string) (Entry, bool) {
 
 // Compare plans the changes from a state to a file. It reads the file's references, and changes nothing.
 func Compare(s *State, want File, o Options) (*Plan, error) {
-	pl := &planner{Options: o, Plan: Plan{state: s, Secrets: map[string]string{}}, have: s.File(), want: want}
+	pl := &planner{Options: o, Plan: Plan{state: s, want: want, prune: o.Prune, Secrets: map[string]string{}}, have: s.File()}
 	if len(want) == 0 && len(pl.have) > 0 && o.Prune { // as after a failed command before a pipe
 		return nil, errors.New("nothing was changed, because the empty input would remove everything: check the input; to remove everything, give a file that contains only the line [fleet]")
 	}
@@ -106,15 +111,17 @@ func Compare(s *State, want File, o Options) (*Plan, error) {
 			pl.note("no node has %s yet: its values will apply to nodes that join with it", scope)
 		}
 		for _, name := range sorted(all[scope]) {
-			if err := pl.compare(scope, name); err != nil {
-				return nil, err
+			if !pl.mistakes.full() {
+				pl.mistakes.add(pl.compare(scope, name))
 			}
 		}
 	}
 	if s.Whole {
+		pl.checkOverlaps(all)
 		pl.compareSettings(all)
 	}
-	if err := pl.compareTokens(); err != nil {
+	pl.mistakes.add(pl.compareTokens())
+	if err := pl.mistakes.err(); err != nil {
 		return nil, err
 	}
 	if n := len(pl.Knobs) + len(pl.Items); n > changesMax {
@@ -132,15 +139,14 @@ func (pl *planner) compare(scope keeperapi.Scope, name string) error {
 	e, inFile := pl.want[scope][name]
 	item, isItem := configitem.OfKnob(name)
 	k, key := pl.state.knob(name), nodeconfig.Find(name)
-	isSetting := key != nil && key.Live
 	switch {
-	case (isItem || isSetting) && !pl.state.Whole:
+	case (isItem || isSetting(name)) && !pl.state.Whole:
 		return fmt.Errorf("%s: %s is not a knob: use pushctl apply for this file", e.Where, name)
 	case isItem:
 		return pl.compareItem(scope, item)
-	case isSetting && (!inFile || e.Value == omit{}):
+	case isSetting(name) && (!inFile || e.Value == omit{}):
 		return nil
-	case isSetting:
+	case isSetting(name):
 		if err := cmp.Or(key.Check(e.Value), configitem.CheckSetting(e.Value)); err != nil {
 			return fmt.Errorf("%s: %s: %w", e.Where, name, err)
 		}
@@ -156,7 +162,7 @@ func (pl *planner) compare(scope keeperapi.Scope, name string) error {
 	for _, k := range slices.Concat(pl.state.Knobs, pl.state.Items) {
 		known = append(known, k.Name)
 	}
-	return &keeperapi.Error{Code: keeperapi.CodeUnknownKnob, Knob: name,
+	return &keeperapi.Error{Code: keeperapi.CodeUnknownKnob,
 		Message: fmt.Sprintf("%s: there is no key %.100q%s", e.Where, name, suggest(name, known, "see pushctl knob list"))}
 }
 
@@ -166,15 +172,8 @@ func (pl *planner) compareKnob(scope keeperapi.Scope, k *keeperapi.KnobInfo) err
 	e, wanted := pl.wanted(scope, k.Name)
 	switch {
 	case wanted:
-		text, err := textOf(e.Value)
-		if err != nil {
-			return fmt.Errorf("%s: %s: %w", e.Where, k.Name, err)
-		}
-		change.Value, err = k.Canonical(text)
-		if err != nil && k.Variants > 1 { // the keepers know what each node takes
-			change.Value, err = text, nil
-		}
-		if err != nil {
+		var err error
+		if change.Value, err = valueOf(k, e.Value); err != nil {
 			return fmt.Errorf("%s: %w", e.Where, err)
 		}
 		if now.Lasting() != nil && now.Lasting().Value == change.Value {
@@ -202,6 +201,30 @@ func (p *Plan) lasting(a keeperapi.Assign) keeperapi.Assign {
 	}
 	a.Lasting = a.Lasting || !a.Unset && a.Scope.Layer() == keeperapi.LayerNode && !p.state.hasNodeIn(a.Scope)
 	return a
+}
+
+// valueOf returns the value of a knob in the keepers' form.
+func valueOf(k *keeperapi.KnobInfo, value any) (string, error) {
+	if _, isList := value.([]any); isList && k.Type != "enum" && !k.List() {
+		return "", fmt.Errorf("%s takes one value, not a list: remove the brackets", k.Name)
+	}
+	text, err := textOf(value)
+	if err != nil {
+		return "", fmt.Errorf("%s: %w", k.Name, err)
+	}
+	canonical, err := k.Canonical(text)
+	_, isBool := value.(bool)
+	_, isNumber := value.(int64)
+	switch {
+	case err == nil:
+	case k.Variants > 1: // the keepers know what each node takes
+		return text, nil
+	case isBool:
+		err = fmt.Errorf("%s cannot be %t: write a value like its default, %q", k.Name, value, k.Default)
+	case isNumber && k.Type == "duration" && value != int64(0):
+		err = fmt.Errorf(`%s: %s has no unit: write "%[2]ss" or "%[2]sms", with the quotes`, k.Name, text)
+	}
+	return canonical, err
 }
 
 // textOf returns the value of a knob as a command line would give it.
@@ -239,7 +262,7 @@ func stringsOf(value any) (texts []string, err error) {
 func (pl *planner) compareItem(scope keeperapi.Scope, item configitem.Item) (err error) {
 	have, exists := pl.have[scope][item.Knob()]
 	e, wanted := pl.wanted(scope, item.Knob())
-	change := ItemChange{Scope: scope, Item: item, Where: e.Where}
+	change := ItemChange{Scope: scope, Item: item, Where: e.Where, private: refersToPublic(item, nil, e.Value)}
 	switch {
 	case !wanted && (!exists || pl.keeps(scope, item.Knob())):
 		return nil
@@ -270,71 +293,6 @@ func (pl *planner) compareItem(scope keeperapi.Scope, item configitem.Item) (err
 	return nil
 }
 
-// compareSettings plans the item "settings". In the file, a scope inherits the fleet's settings, but the keepers
-// store a complete version for it.
-func (pl *planner) compareSettings(all File) {
-	if k := pl.state.knob(settingsKnob); k != nil {
-		for _, v := range k.Values { // a scope may have no setting that differs
-			all.put(v.Scope, settingsKnob, Entry{})
-		}
-	}
-	item, _ := configitem.OfKnob(settingsKnob)
-	fleet := configitem.Values{}
-	for _, scope := range all.Scopes() {
-		next, hasOwn := maps.Clone(fleet), false
-		implied := pl.forDomains(scope)
-		for _, name := range nodeconfig.LiveKeys() {
-			e, inFile := pl.want[scope][name]
-			have, exists := pl.have[scope][name]
-			switch {
-			case inFile && (e.Value != omit{} || scope != keeperapi.Fleet):
-			case implied[name] != nil:
-				e.Value = implied[name]
-			case exists && pl.keeps(scope, name):
-				e = have
-			default:
-				continue
-			}
-			next[name], hasOwn = e.Value, true
-			if e.Value == (omit{}) {
-				delete(next, name)
-			}
-		}
-		if scope == keeperapi.Fleet {
-			fleet = next
-		}
-		current, exists := pl.state.settings(scope), pl.state.document(scope, settingsKnob) != ""
-		if !exists && scope != keeperapi.Fleet {
-			current = fleet
-		}
-		if string(current.TOML()) == string(next.TOML()) {
-			continue
-		}
-		change := ItemChange{Scope: scope, Item: item}
-		if hasOwn {
-			change.Template = append([]byte("# from pushctl apply\n"), next.TOML()...)
-		}
-		pl.Items = append(pl.Items, change)
-	}
-}
-
-// forDomains returns the listeners that the fleet's domains need, unless the file has its own. As with pushctl domain
-// add, the first domain opens port 443.
-func (pl *planner) forDomains(scope keeperapi.Scope) configitem.Values {
-	e, _ := pl.wanted(scope, domainsKnob)
-	_, ownTLS := pl.wanted(scope, "listen_tls")
-	_, ownProxy := pl.wanted(scope, "listen_proxy_tls")
-	if names, isTable := e.Value.(table); scope != keeperapi.Fleet || e.Value == nil || isTable && len(names) == 0 || ownTLS || ownProxy {
-		return nil
-	}
-	values := pl.state.settings(scope)
-	if _, hasDomains := pl.have[scope][domainsKnob]; !hasDomains {
-		values.AddHTTPS(nil)
-	}
-	maps.DeleteFunc(values, func(name string, _ any) bool { return !strings.HasSuffix(name, "_tls") && name != "api.on_client_port" })
-	return values
-}
-
 // Txn uploads the new versions of items, which changes nothing yet, and returns the whole change: items before the
 // knobs that they may bring. It is refused if one of its knobs has changed since the state was read.
 func (p *Plan) Txn(ctx context.Context, c *keeperapi.Client) (keeperapi.Txn, error) {
@@ -355,6 +313,27 @@ func (p *Plan) Txn(ctx context.Context, c *keeperapi.Client) (keeperapi.Txn, err
 	}
 	txn.Changes = append(txn.Changes, p.Knobs...)
 	return txn, nil
+}
+
+// Conceal masks the values in the description of each item in which a reference gives a value that is no secret to the keepers.
+func (p *Plan) Conceal(a *keeperapi.Answer) {
+	for _, d := range a.Changes {
+		if d.Item == nil || !slices.ContainsFunc(p.Items, func(c ItemChange) bool { return c.private && c.Item.Knob() == d.Knob }) {
+			continue
+		}
+		for _, lines := range [][]string{d.Item.Removed, d.Item.Added} {
+			for i, line := range lines {
+				if field, _, isField := strings.Cut(line, " = "); isField {
+					lines[i] = field + " = " + redact.Mask
+				} else if !strings.HasPrefix(line, "[") {
+					lines[i] = redact.Mask
+					for j := range a.Warnings { // they quote the entries of a list
+						a.Warnings[j].Text = strings.ReplaceAll(a.Warnings[j].Text, line, redact.Mask)
+					}
+				}
+			}
+		}
+	}
 }
 
 // On returns the values that the plan's knobs will have on a node, and leaves out those that stay the same there.

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/config/configitem"
+	"github.com/pushfleet/pushfleet/internal/text/netlist"
 	"github.com/pushfleet/pushfleet/internal/text/textfile"
 	"github.com/pushfleet/pushfleet/internal/text/tomltext"
 )
@@ -59,34 +60,51 @@ func (r *reference) String() string {
 	return "the file " + r.file
 }
 
-// read returns nil if the fleet keeps its value. exists says whether it has one.
-func (pl *planner) read(r *reference, exists bool) (content []byte, err error) {
+// refersToPublic reports whether the value at a path of an item has a reference whose content the keepers would show.
+func refersToPublic(item configitem.Item, path []string, value any) bool {
+	switch v := value.(type) {
+	case *reference:
+		whole := len(path) == 0
+		return item.Form == configitem.FormList || item.Form == configitem.FormTable && (whole || item.IsPublic(path))
+	case []any:
+		return slices.ContainsFunc(v, func(entry any) bool { return refersToPublic(item, path, entry) })
+	case table:
+		return slices.ContainsFunc(sorted(v), func(key string) bool { return refersToPublic(item, append(path, key), v[key]) })
+	}
+	return false
+}
+
+// read returns nil if the fleet keeps its value, and after a mistake. exists says whether the fleet has a value.
+func (pl *planner) read(r *reference, exists bool) (content []byte) {
+	var err error
+	absent := "missing"
 	switch {
 	case pl.Getenv == nil:
 		pl.Unread = true
-		return nil, nil
+		return nil
 	case r.env != "":
 		if content = []byte(pl.Getenv(r.env)); len(content) == 0 {
-			err = fs.ErrNotExist
+			err, absent = fs.ErrNotExist, "empty or not set"
 		}
 	default:
 		content, err = textfile.ReadRaw(r.file)
 	}
 	switch missing := errors.Is(err, fs.ErrNotExist); {
 	case missing && r.keep && exists:
-		pl.note("%s is missing, so the fleet keeps the value that it has", r)
-		return nil, nil
+		pl.note("%s is %s, so the fleet keeps the value that it has", r, absent)
+		return nil
 	case missing && r.keep:
-		err = fmt.Errorf("%s is missing, and the fleet has no value to keep: provide it", r)
+		err = fmt.Errorf("%s is %s, and the fleet has no value to keep: provide it", r, absent)
 	case missing:
-		err = fmt.Errorf("%s is missing: provide it", r)
+		err = fmt.Errorf("%s is %s: provide it", r, absent)
 	case err == nil && len(bytes.TrimSpace(content)) == 0:
 		err = fmt.Errorf("%s is empty: provide its content", r)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", r.where, err)
+		pl.mistakes.add(fmt.Errorf("%s: %w", r.where, err))
+		return nil
 	}
-	return content, nil
+	return content
 }
 
 // document returns the template of an item that is no table. exists says whether the fleet has the item.
@@ -96,24 +114,38 @@ func (pl *planner) document(item configitem.Item, e Entry, exists bool) ([]byte,
 		parts = []any{e.Value}
 	}
 	var texts [][]byte
+	unread := false
 	for _, part := range parts {
 		text, isText := part.(string)
 		r, isReference := part.(*reference)
 		switch {
 		case isText && item.Form == configitem.FormList && isList:
+			if _, err := netlist.Parse([]byte(text)); err != nil {
+				_, err = netlist.ParseNetwork(text)
+				pl.mistakes.add(fmt.Errorf("%s: %s: %.60q %w", e.Where, item.Knob(), text, err))
+				unread = true
+			}
 			texts = append(texts, []byte(text))
 			continue
 		case !isReference, len(parts) > 1 && item.Form == configitem.FormSecret:
 			return nil, fmt.Errorf(`%s: %s must be a reference: write { file = "PATH" } or { env = "NAME" }`, e.Where, item.Knob())
 		}
-		content, err := pl.read(r, exists && len(parts) == 1)
+		content := pl.read(r, exists && len(parts) == 1)
 		if content == nil {
-			return []byte(configitem.Hidden), err
+			unread = true
+			continue
 		}
-		if content, err = configitem.Decode(item.Name, content); err != nil {
+		content, err := configitem.Decode(item.Name, content)
+		if err == nil && item.Form == configitem.FormList { // its errors count the lines of this part
+			_, err = netlist.Parse(content)
+		}
+		if err != nil {
 			return nil, fmt.Errorf("%s: %s: %w", r.where, r, err)
 		}
 		texts = append(texts, content)
+	}
+	if unread {
+		return []byte(configitem.Hidden), nil
 	}
 	document := bytes.Join(texts, []byte("\n"))
 	if len(texts) == 0 { // an empty list removes the item
@@ -175,11 +207,8 @@ func (pl *planner) resolve(value, have any) (_ any, err error) {
 		return entries, nil
 	case *reference:
 		before, isTable := have.(table)
-		content, err := pl.read(v, have != nil && (!isTable || before != nil))
+		content, err := textfile.Decode(pl.read(v, have != nil && (!isTable || before != nil)))
 		if err != nil {
-			return nil, err
-		}
-		if content, err = textfile.Decode(content); err != nil {
 			return nil, fmt.Errorf("%s: %s %w", v.where, v, err)
 		}
 		return cmp.Or(strings.TrimSpace(string(content)), configitem.Hidden), nil

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"reflect"
 	"slices"
 	"strings"
 
@@ -14,12 +13,11 @@ import (
 	"github.com/pushfleet/pushfleet/internal/text/tomltext"
 )
 
-const settingsKnob = keeperapi.ConfigPrefix + configitem.Settings
-
 // State is what the keepers have recorded, without secrets.
 type State struct {
-	Knobs []keeperapi.KnobInfo
-	Nodes []keeperapi.NodeInfo
+	Knobs    []keeperapi.KnobInfo
+	Rollouts []keeperapi.Rollout
+	Nodes    []keeperapi.NodeInfo
 	// Whole says that the fields below were read. Otherwise a file can only have knobs.
 	Whole     bool
 	Items     []keeperapi.KnobInfo
@@ -31,6 +29,9 @@ type State struct {
 // ReadKnobs reads the part of the state that is not Whole.
 func ReadKnobs(ctx context.Context, c *keeperapi.Client, r keeperapi.Read) (s *State, err error) {
 	s = &State{}
+	if s.Rollouts, err = c.Rollouts(ctx, r); err != nil { // first, so that a rollout that ends now is not missed
+		return nil, err
+	}
 	if s.Knobs, err = c.Knobs(ctx, r); err != nil {
 		return nil, err
 	}
@@ -141,7 +142,7 @@ func (s *State) Covers(scope keeperapi.Scope, node string) bool {
 
 // File returns the lasting values of everything. A secret is configitem.Hidden.
 func (s *State) File() File {
-	f := File{}
+	f := s.ownSettings()
 	for scope, values := range s.Lasting() {
 		for name, text := range values {
 			f.put(scope, name, KnobEntry(&s.knob(name).Decl, text))
@@ -150,11 +151,7 @@ func (s *State) File() File {
 	for _, k := range s.Items {
 		for _, v := range k.Values {
 			item, known := configitem.OfKnob(k.Name)
-			switch text := s.Templates[s.document(v.Scope, k.Name)]; {
-			case text == "" || !known:
-			case k.Name == settingsKnob:
-				s.addSettings(f, v.Scope)
-			default:
+			if text := s.Templates[s.document(v.Scope, k.Name)]; text != "" && known && k.Name != settingsKnob {
 				f.put(v.Scope, k.Name, Entry{Value: itemValue(item, text)})
 			}
 		}
@@ -163,24 +160,6 @@ func (s *State) File() File {
 		f.put(tokens, t.Name, Entry{Value: tokenTable(t)})
 	}
 	return f
-}
-
-// addSettings adds the start settings of the fleet, or those in which another scope differs from it.
-func (s *State) addSettings(f File, scope keeperapi.Scope) {
-	inherited, own := configitem.Values{}, s.settings(scope)
-	if scope != keeperapi.Fleet {
-		inherited = s.settings(keeperapi.Fleet)
-	}
-	for name := range inherited {
-		if own[name] == nil {
-			f.put(scope, name, Entry{Value: omit{}})
-		}
-	}
-	for name, value := range own {
-		if !reflect.DeepEqual(value, inherited[name]) {
-			f.put(scope, name, Entry{Value: value})
-		}
-	}
 }
 
 // KnobEntry returns the entry for a knob's value.

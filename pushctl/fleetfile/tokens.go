@@ -78,7 +78,8 @@ func tokenOf(name string, fields table) (t keeperapi.Token, err error) {
 	return t, t.Rights.Check(t.Role)
 }
 
-// compareTokens never removes the caller's token, or changes its role.
+// compareTokens never removes the caller's token or one that nodes use. It refuses a change of the caller's role, as the
+// keepers refuse a role that does not suffice for nodes.
 func (pl *planner) compareTokens() error {
 	caller := pl.state.Caller
 	switch hidden := caller.Role != keeperapi.RoleAdmin; {
@@ -100,7 +101,8 @@ func (pl *planner) compareTokens() error {
 			err = errors.New("you are using this token, and could not undo a change of its role: use another admin token")
 		}
 		if err != nil {
-			return fmt.Errorf("%s: token %.100s: %w", e.Where, name, err)
+			pl.mistakes.add(fmt.Errorf("%s: token %.100s: %w", e.Where, name, err))
+			continue
 		}
 		set := keeperapi.TokenSet{Name: name, Role: t.Role, Rights: t.Rights, Expires: t.Expires}
 		have, exists := pl.have[tokens][name]
@@ -123,6 +125,8 @@ func (pl *planner) compareTokens() error {
 		case wanted || pl.keeps(tokens, name):
 		case name == caller.Token:
 			pl.note("the token %s stays, because you are using it", name)
+		case slices.ContainsFunc(pl.state.Tokens, func(t keeperapi.Token) bool { return t.Name == name && len(t.Nodes) > 0 }):
+			pl.note("the token %s stays, because nodes reach the keepers with it", name)
 		default:
 			pl.Tokens = append(pl.Tokens, keeperapi.TokenSet{Name: name, Remove: true})
 		}

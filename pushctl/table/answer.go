@@ -3,10 +3,12 @@ package table
 import (
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/text/textlist"
 	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
@@ -143,7 +145,7 @@ func actsThatFits(s string, room int) string {
 func saidAt(s keeperapi.Scope, text string) string {
 	switch {
 	case text != "":
-		return Safe(text)
+		return knobValue(text)
 	case s == keeperapi.Fleet:
 		return "default"
 	}
@@ -242,7 +244,24 @@ func heldText(s string) string {
 	if s == "" {
 		return "default"
 	}
-	return Safe(s)
+	return knobValue(s)
+}
+
+// knobValue shows the entries of a list as people write them. The keepers' form escapes their spaces.
+func knobValue(text string) string {
+	if entries, ok := textlist.Array(text); ok {
+		return Safe("[" + commaList(entries) + "]")
+	}
+	return Safe(text)
+}
+
+// commaList joins the entries in quotes.
+func commaList(entries []string) string {
+	quoted := make([]string, len(entries))
+	for i, entry := range entries {
+		quoted[i] = strconv.Quote(entry)
+	}
+	return strings.Join(quoted, ",")
 }
 
 func heldFrom(s keeperapi.Scope) string {

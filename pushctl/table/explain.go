@@ -152,7 +152,7 @@ func Drifts(ds []keeperapi.Drift, wide bool, st Style) []string {
 	local := false
 	for _, d := range ds {
 		local = local || d.Reason == keeperapi.DriftLocal
-		g.Rows = append(g.Rows, []Text{{S: Safe(d.Node)}, {S: Safe(d.Knob)}, {S: heldText(d.Want)}, {heldText(d.Have), Warn}, {S: driftText(d.Reason)}})
+		g.Rows = append(g.Rows, []Text{{S: Safe(d.Node)}, {S: Safe(d.Knob)}, {S: heldText(d.Want)}, {heldText(d.Have), Warn}, {S: DriftText(d.Reason)}})
 	}
 	lines := append(g.Lines(st.Columns(wide), st), "")
 	if local {
@@ -161,8 +161,8 @@ func Drifts(ds []keeperapi.Drift, wide bool, st Style) []string {
 	return append(lines, "explain a node's value: pushctl knob explain NAME --node NODE")
 }
 
-// driftText is a reason of drift in words.
-func driftText(reason string) string {
+// DriftText is a reason of drift in words.
+func DriftText(reason string) string {
 	switch reason {
 	case keeperapi.DriftGuard:
 		return "the guard failed, so the node reverted"

@@ -12,9 +12,20 @@ import (
 // ChangeLine is one change in a sentence: r419 maria 3m00s ago: 1024 → 256 on
 // fleet, "why".
 func ChangeLine(c *keeperapi.Change, now time.Time) string {
-	s := Rev(c.Revision) + " " + somebody(c.Who) + " " + ago(c.At, now) + ": " +
-		saidAt(c.Scope, text(c.Old)) + " → " + saidAt(c.Scope, text(c.New))
+	s := Rev(c.Revision) + " " + somebody(c.Who) + " " + ago(c.At, now) + ": " + fromTo(c)
 	return s + " on " + ScopeName(c.Scope) + quoted(c.Why)
+}
+
+// isBelowTemporary reports whether a change has left a temporary value in place, and replaced the one that follows it.
+func isBelowTemporary(c *keeperapi.Change) bool {
+	return c.Old != nil && c.New != nil && c.New.Deadline != 0 && c.New.Revision == c.Old.Revision && c.New.Deadline == c.Old.Deadline
+}
+
+func fromTo(c *keeperapi.Change) string {
+	if isBelowTemporary(c) {
+		return saidAt(c.Scope, text(c.Old.Lasting())) + " → " + saidAt(c.Scope, text(c.New.Lasting())) + " after the temporary " + Safe(c.New.Value)
+	}
+	return saidAt(c.Scope, text(c.Old)) + " → " + saidAt(c.Scope, text(c.New))
 }
 
 func text(v *keeperapi.Value) string {
@@ -58,10 +69,10 @@ func History(rows []HistoryRow, floor uint64, several bool, now time.Time, wide 
 
 // what says how a value changed, and by what if not by a plain set.
 func what(c *keeperapi.Change) string {
-	s := saidAt(c.Scope, text(c.Old)) + " → " + saidAt(c.Scope, text(c.New))
+	s := fromTo(c)
 	switch c.Kind {
 	case keeperapi.KindSet, keeperapi.KindUnset:
-		return s + orNone(c.New != nil && c.New.Deadline != 0, " temporarily")
+		return s + orNone(c.New != nil && c.New.Deadline != 0 && !isBelowTemporary(c), " temporarily")
 	}
 	return s + " (" + KindText(c.Kind) + ")"
 }

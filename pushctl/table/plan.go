@@ -3,6 +3,7 @@ package table
 import (
 	"cmp"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
@@ -14,7 +15,8 @@ func Plan(a *keeperapi.Answer, wide bool, st Style) []string {
 	isItem := func(d keeperapi.Delta) bool { return d.Item != nil && d.Item.AddedLines+d.Item.RemovedLines > 0 }
 	lines := append(ItemChanges(a.Changes, wide), deltas("~", slices.DeleteFunc(slices.Clone(a.Changes), isItem), st)...)
 	for _, t := range a.TokenChanges {
-		rights := string(t.Role) + orNone(!t.Rights.Empty(), ", only "+narrowed(&t.Rights)) + lateAfter(&t.Rights) +
+		rights := string(t.Role) + orNone(len(t.Only) > 0, ", only "+strings.Join(t.Only, ",")) +
+			orNone(len(t.Users) > 0, ", users "+commaList(t.Users)) + orNone(len(t.Groups) > 0, ", groups "+commaList(t.Groups)) + lateAfter(&t.Rights) +
 			orNone(t.Expires != 0, ", until "+t.Expires.Go().Format(time.DateTime))
 		line := "+ token " + t.Name + ": " + rights
 		if t.Remove {

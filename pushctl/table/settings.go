@@ -6,7 +6,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/config/configitem"
 	"github.com/pushfleet/pushfleet/internal/config/nodeconfig"
 	"github.com/pushfleet/pushfleet/internal/text/units"
 )
@@ -44,7 +46,11 @@ func Declaration(k *nodeconfig.Key) []string {
 	if k.Live {
 		applies = "live, for the whole fleet with pushctl apply"
 	}
-	return append(Block(k.Help, ""), "  set with   "+k.Name+", --"+k.Flag+" or "+k.Variable("pushd"), "  applies    "+applies)
+	lines := append(Block(k.Help, ""), "  set with   "+k.Name+", --"+k.Flag+" or "+k.Variable("pushd"), "  applies    "+applies)
+	if item, isItem := configitem.OfKnob(keeperapi.ConfigPrefix + cmp.Or(k.Item, k.Name)); isItem {
+		lines = append(lines, "  see also   the fleet's item: pushctl knob explain "+item.Knob())
+	}
+	return lines
 }
 
 func settingLines(rows []SettingRow, st Style) (lines []string) {

@@ -74,18 +74,10 @@ func (i Item) describeTable(parent []string, table map[string]any) (lines []Line
 		case []any:
 			shown = fmt.Sprint(slices.Repeat([]string{redact.Mask}, len(v)))
 		}
-		if i.isPublic(path) {
-			shown = withoutCredentials(name, fmt.Sprint(table[name]))
+		if i.IsPublic(path) {
+			shown = redact.Text(fmt.Sprint(table[name]))
 		}
 		lines = append(lines, Line{strings.Join(path, ".") + " = " + shown, fmt.Sprintf("%#v", table[name])})
 	}
 	return lines
-}
-
-// withoutCredentials masks the passwords and queries of the URLs in a public field.
-func withoutCredentials(field, text string) string {
-	if field == "url" { // also if it is malformed
-		return redact.URL(text)
-	}
-	return redact.Text(text)
 }

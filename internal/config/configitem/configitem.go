@@ -48,6 +48,7 @@ type Item struct {
 	Help string
 	Form Form
 	// Public and Secret are the fields of a FormTable. With Named, the document has a table of them for each name.
+	// A webhook's URL is secret, because any part of it can be a credential.
 	Public, Secret []string
 	Named          bool
 	Internal       bool // only the keepers set it
@@ -62,8 +63,8 @@ func All() []Item {
 		{Name: ClientCA, Help: "CAs of client certificates (PEM)", Form: FormPEM, describe: describeCA},
 		{Name: TokenKeys, Help: "keys of client tokens (JSON Web Key Set or PEM)", Form: FormPEM, describe: describeTokenKeys},
 		{Name: TokenSecret, Help: "shared secret of HS256 client tokens", Form: FormSecret, describe: describeSecret},
-		{Name: Webhook, Help: "URL and secrets of the webhook (TOML)", Form: FormTable, Public: []string{"url"}, Secret: []string{"secrets", "headers"}},
-		{Name: Apps, Help: "applications and their webhooks (TOML)", Form: FormTable, Named: true, Public: []string{"url"}, Secret: []string{"secrets", "headers"}},
+		{Name: Webhook, Help: "URL and secrets of the webhook (TOML)", Form: FormTable, Secret: []string{"url", "secrets", "headers"}},
+		{Name: Apps, Help: "applications and their webhooks (TOML)", Form: FormTable, Named: true, Secret: []string{"url", "secrets", "headers"}},
 		{Name: Pusher, Help: "applications of the Pusher protocol, with their keys (TOML)", Form: FormTable, Named: true,
 			Public: []string{"id", "key", "auth_timeout", "origins", "client_events", "subscription_count", "webhook_events", "webhook_batch"},
 			Secret: []string{"secrets", "webhook_url", "webhook_headers"}},
@@ -89,8 +90,8 @@ func WithSecrets() (names []string) {
 // Fields returns all fields of a FormTable.
 func (i Item) Fields() []string { return slices.Concat(i.Public, i.Secret) }
 
-// isPublic reports whether the value at a path of the item's table belongs to a public field.
-func (i Item) isPublic(path []string) bool {
+// IsPublic reports whether the value at a path of the item's table belongs to a public field.
+func (i Item) IsPublic(path []string) bool {
 	if i.Named {
 		path = path[1:]
 	}

@@ -48,7 +48,7 @@ func TestDescribe(t *testing.T) {
 	f(TokenKeys, `{"keys":hunter2`, "not a JSON Web Key Set")
 	f(TokenKeys, "hunter2", "contains no key")
 	f(TokenSecret, "hunter2", "shared secret")
-	f(Webhook, `url = "https://ann:hunter2@b.example/in?key=hunter2"`+"\nsecrets = ['hunter2', 'hunter3']", "secrets = [xxxxx xxxxx] url = https://ann:xxxxx@b.example/in?key=xxxxx")
+	f(Webhook, `url = "https://ann:hunter2@b.example/in?key=hunter2"`+"\nsecrets = ['hunter2', 'hunter3']", "secrets = [xxxxx xxxxx] url = xxxxx")
 	f(Webhook, "\nsecrets = hunter2", "line 2 is not valid TOML")
 	f(Apps, "[shop]\nlater_field = 'hunter2'\n[shop.more]\nkey = 'hunter2'", "[shop] shop.later_field = xxxxx [shop.more] shop.more.key = xxxxx")
 	f(Pusher, "[shop]\nkey = 'web'\nsecrets = ['hunter2']\nwebhook_headers = {key = 'hunter2'}", "shop.key = web shop.secrets = [xxxxx]")

@@ -8,6 +8,8 @@ import (
 	"strings"
 
 	"github.com/BurntSushi/toml"
+
+	"github.com/pushfleet/pushfleet/internal/security/redact"
 )
 
 // Hidden stands in a template for a secret that the keepers have. In a list, it stands for all entries.
@@ -61,7 +63,7 @@ func (i Item) hide(path []string, value any) any {
 	}
 	list, isList := value.([]any)
 	switch text := fmt.Sprint(value); {
-	case i.isPublic(path) && withoutCredentials(path[len(path)-1], text) == text, text == "", isList && len(list) == 0:
+	case i.IsPublic(path) && redact.Text(text) == text, text == "", isList && len(list) == 0:
 		return value
 	case isList:
 		return []any{Hidden}

@@ -24,7 +24,7 @@ func TestTemplateHidesWhatCompleteReturns(t *testing.T) {
 		return item
 	}
 	f(find(TokenSecret), "s3cret", Hidden)
-	f(find(Webhook), "url = 'https://a/'\nsecrets = ['s3cret1', 's3cret2']\nheaders = { url = 's3cret' }\nunknown = 's3cret'", "https://a/")
+	f(find(Webhook), "url = 'https://a/s3cret'\nsecrets = ['s3cret1', 's3cret2']\nheaders = { url = 's3cret' }\nunknown = 's3cret'", "url = ")
 	f(find(Apps), "[url]\nurl = 'https://u:s3cret@a/'\n[b]\nurl = 'https://b/?s3cret'", "[b]")
 	f(find(Pusher), "[a]\nkey = 'public'\nwebhook_url = 'https://a/s3cret'", "public")
 	f(find(ACME), "domains = ['b.example', 'a.example']\ndirectory = 'https://ca'\neab_key_id = 'i'\neab_key = 's3crets3crets3crets3cret'", `["a.example"]`)
