@@ -23,8 +23,8 @@ type Service struct {
 	Lost      Windows `json:"lost"` // dropped, reported as a gap, or sent to a group that the client was refused
 	Age       Windows `json:"age"`  // mean seconds from the publish to the client, of the delivered messages
 
-	// Handled is the mean time in seconds from the publish until the application has finished a message. Only the
-	// clients that send receipts count. It is 0 without a recent receipt, but a connection keeps its latest values.
+	// Handled is the mean time in seconds from the publish until the application has finished a message: Age, plus the
+	// time after the write in the latest receipts. It is 0 without a recent receipt. A connection keeps its latest values.
 	Handled Windows `json:"handled,omitzero"`
 
 	// A connection has none of these.
@@ -37,7 +37,7 @@ type Service struct {
 	Reporting int64 `json:"reporting,omitempty"` // the part of Users whose clients report their failures; likewise
 	Measured  int64 `json:"measured,omitempty"`  // the part of Users whose clients send receipts; likewise
 
-	Receipted Windows `json:"receipted,omitzero"` // the messages behind Handled
+	Receipted Windows `json:"receipted,omitzero"` // the messages in the clients' receipts
 }
 
 // ServiceTotals are the counters of a Service, since the last start or upgrade.
@@ -48,8 +48,9 @@ type ServiceTotals struct {
 	LostBy     map[string]uint64 `json:"lost_by,omitempty"` // by a drop reason, LostInGap or LostUnsubscribed
 	AgeSeconds float64           `json:"age_seconds"`       // of all delivered messages together
 
-	Receipted      uint64  `json:"receipted,omitempty"`       // messages in the clients' receipts
-	HandledSeconds float64 `json:"handled_seconds,omitempty"` // from publish to handled, of those messages together
+	Receipted         uint64  `json:"receipted,omitempty"`           // messages in the clients' receipts
+	HandledSeconds    float64 `json:"handled_seconds,omitempty"`     // from publish to handled, of those messages together
+	AfterWriteSeconds float64 `json:"after_write_seconds,omitempty"` // the part of HandledSeconds after the node's write
 }
 
 // The reasons of a loss, apart from the drop reasons.
@@ -74,6 +75,7 @@ func (t *ServiceTotals) Add(o *ServiceTotals) {
 	t.AgeSeconds += o.AgeSeconds
 	t.Receipted += o.Receipted
 	t.HandledSeconds += o.HandledSeconds
+	t.AfterWriteSeconds += o.AfterWriteSeconds
 	for reason, n := range o.LostBy {
 		if t.LostBy == nil {
 			t.LostBy = map[string]uint64{}
@@ -101,7 +103,7 @@ func (s *Service) shareOfOwed(rate float64, seconds int) float64 {
 // Add adds the service of another node or application. A user on several nodes counts once for each.
 func (s *Service) Add(o *Service) {
 	s.Age = joinMeans(s.Age, s.Delivered, o.Age, o.Delivered)
-	s.Handled = joinMeans(s.Handled, s.Receipted, o.Handled, o.Receipted)
+	s.Handled = joinMeans(s.Handled, s.handledRate(), o.Handled, o.handledRate())
 	s.Receipted = s.Receipted.Plus(o.Receipted)
 	s.Owed = s.Owed.Plus(o.Owed)
 	s.Delivered = s.Delivered.Plus(o.Delivered)
@@ -113,6 +115,17 @@ func (s *Service) Add(o *Service) {
 	s.Reporting += o.Reporting
 	s.Measured += o.Measured
 	s.Totals.Add(&o.Totals)
+}
+
+// handledRate returns the rate of the messages behind Handled.
+func (s *Service) handledRate() Windows {
+	rate := func(seconds int) float64 {
+		if s.Handled.Of(seconds) == 0 {
+			return 0
+		}
+		return max(s.Delivered.Of(seconds), s.Receipted.Of(seconds))
+	}
+	return Windows{S1: rate(1), S10: rate(10), S100: rate(100)}
 }
 
 // joinMeans returns the mean of two means, which are of messages with the given rates.

@@ -44,6 +44,7 @@ type Account struct {
 	lost                    [lossCount]uint64
 	receipted               uint64
 	handledSeconds          float64 // of the receipted messages
+	afterWriteSeconds       float64 // likewise
 }
 
 // Of returns the account of an application.
@@ -69,10 +70,11 @@ func (a *Account) Deliver(d Deliveries) {
 	a.ageSeconds += d.AgeSum.Seconds()
 }
 
-// Handle counts the messages of a receipt, with their mean time from publish to handled.
-func (a *Account) Handle(n uint32, seconds float64) {
+// Handle counts the messages of a receipt, with their mean seconds before and after the node's write.
+func (a *Account) Handle(n uint32, age, afterWrite float64) {
 	a.receipted += uint64(n)
-	a.handledSeconds += float64(n) * seconds
+	a.handledSeconds += float64(n) * (age + afterWrite)
+	a.afterWriteSeconds += float64(n) * afterWrite
 }
 
 // Lose counts owed messages that will not arrive.
@@ -102,7 +104,7 @@ func (l *Ledger) Totals() map[uint8]pushdapi.ServiceTotals {
 			continue
 		}
 		t := pushdapi.ServiceTotals{Owed: a.owed, Delivered: a.delivered, Timely: a.timely, AgeSeconds: a.ageSeconds, LostBy: map[string]uint64{},
-			Receipted: a.receipted, HandledSeconds: a.handledSeconds}
+			Receipted: a.receipted, HandledSeconds: a.handledSeconds, AfterWriteSeconds: a.afterWriteSeconds}
 		for why, n := range a.lost {
 			if n > 0 {
 				t.LostBy[Loss(why).String()] = n

@@ -206,7 +206,7 @@ func TestLedger(t *testing.T) {
 	shop.Deliver(written)
 	shop.Lose(Loss(push.DropOverflow), 1)
 	shop.Lose(LossGap, 1)
-	if got, want := fmt.Sprint(l.Totals()), "map[1:{4 2 1 map[gap:1 overflow:1] 4 0 0}]"; got != want {
+	if got, want := fmt.Sprint(l.Totals()), "map[1:{4 2 1 map[gap:1 overflow:1] 4 0 0 0}]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }

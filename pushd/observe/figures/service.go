@@ -47,15 +47,32 @@ type serviceMeter struct {
 	inherited *[push.DropReasonCount]uint64 // the broker's drops at the first sample, which an upgrade has carried over
 }
 
-type serviceRates struct{ owed, delivered, timely, lost, ageMicros, receipted, handledMicros counterRate }
+type serviceRates struct{ owed, delivered, timely, lost, ageMicros, receipted, afterWriteMicros counterRate }
 
 func (r *serviceRates) update(now uint32, t *pushdapi.ServiceTotals) *pushdapi.Service {
 	s := &pushdapi.Service{Totals: *t, Owed: r.owed.update(now, t.Owed), Delivered: r.delivered.update(now, t.Delivered),
 		Timely: r.timely.update(now, t.Timely), Lost: r.lost.update(now, t.Lost())}
 	s.Receipted = r.receipted.update(now, t.Receipted)
 	s.Age = meanSeconds(r.ageMicros.update(now, uint64(t.AgeSeconds*1e6)), s.Delivered)
-	s.Handled = meanSeconds(r.handledMicros.update(now, uint64(t.HandledSeconds*1e6)), s.Receipted)
+	s.Handled = untilHandled(s.Age, meanSeconds(r.afterWriteMicros.update(now, uint64(t.AfterWriteSeconds*1e6)), s.Receipted))
 	return s
+}
+
+// untilHandled adds the time after the write to the age at the write. The node knows that age at once and for every message,
+// whereas receipts are late and rare, and a client that keeps losing its connection sends none. A window without a
+// receipt therefore takes the time after the write from the next longer one.
+func untilHandled(age, afterWrite pushdapi.Windows) pushdapi.Windows {
+	if afterWrite == (pushdapi.Windows{}) {
+		return afterWrite
+	}
+	sum := func(age, own, longer float64) float64 {
+		if age == 0 {
+			return own
+		}
+		return age + cmp.Or(own, longer)
+	}
+	return pushdapi.Windows{S1: sum(age.S1, afterWrite.S1, cmp.Or(afterWrite.S10, afterWrite.S100)),
+		S10: sum(age.S10, afterWrite.S10, afterWrite.S100), S100: sum(age.S100, afterWrite.S100, 0)}
 }
 
 // meanSeconds divides the rate of a sum of microseconds by the rate of its messages.

@@ -113,18 +113,17 @@ func (r *Records) CountReceipt(slot uint32, c *Conn, receipt protocol.Receipt) {
 	if messages == 0 {
 		return
 	}
-	seconds := r.secondsToClient(slot) + min(inClient, handledMax).Seconds()
-	r.Ledger.Of(c.Queue.App).Handle(min(messages, max(1, c.Queue.Seq)), seconds) // a client cannot outweigh its own messages
-	r.Cols.AddHandled(slot, seconds, r.NowMS)
+	age, afterWrite := r.writtenAge(slot), float64(r.Cols.RTT[slot])/2e6+min(inClient, handledMax).Seconds()
+	r.Ledger.Of(c.Queue.App).Handle(min(messages, max(1, c.Queue.Seq)), age, afterWrite) // a client cannot outweigh its own messages
+	r.Cols.AddHandled(slot, age+afterWrite, r.NowMS)
 }
 
-// secondsToClient estimates the age at which a connection's latest messages have reached its client.
-func (r *Records) secondsToClient(slot uint32) float64 {
-	seconds := float64(r.Cols.RTT[slot]) / 2e6
+// writtenAge returns the seconds from the publish to the write of a connection's latest messages.
+func (r *Records) writtenAge(slot uint32) float64 {
 	if win := atomic.LoadUint32(&r.Cols.WinOf[slot]); win != 0 {
-		seconds += float64(r.Cols.Service[win-1].Age[1])
+		return float64(r.Cols.Service[win-1].Age[1])
 	}
-	return seconds
+	return 0
 }
 
 // HandlerFailed counts a connection as unserved after a report of its client, which CountReport has counted.
