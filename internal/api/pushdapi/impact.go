@@ -28,7 +28,7 @@ type Impact struct {
 
 	Samples    Samples    `json:"samples,omitzero"`
 	Activity   []Activity `json:"activity,omitempty"`    // now, and then up to ten minutes ago
-	UsualUsers int64      `json:"usual_users,omitempty"` // connected, over the last minutes without an incident
+	UsualUsers int64      `json:"usual_users,omitempty"` // the peak of the connected users, which fades within minutes
 }
 
 // Samples counts the recent logins of clients with a reportUrl. Older ones fade.

@@ -205,9 +205,9 @@ func staleAssessment(v *View) []string {
 
 // notReturned says that many users are still missing after all nodes have started anew.
 func notReturned(v *View) []string {
-	const usersMin = 20
-	impact, service := v.assessed(), pushdapi.FleetService(v.answered())
-	if impact == nil || service == nil || len(impact.Activity) < 2 || len(v.answered()) < impact.Nodes {
+	const usersMin = 10
+	impact, service := v.assessed(), cmp.Or(pushdapi.FleetService(v.answered()), &pushdapi.Service{})
+	if impact == nil || len(impact.Activity) < 2 || len(v.answered()) < impact.Nodes {
 		return nil
 	}
 	ranBefore := func(s *pushdapi.Stats) bool { return s.UptimeSeconds > s.At.Sub(impact.Activity[1].At).Seconds() }

@@ -141,6 +141,18 @@ func TestFleetIsNotHealthyUntilItsUsersHaveReturned(t *testing.T) {
 	f(30, time.Hour, "ok") // an event has ended
 }
 
+func TestSmallFleetIsNotHealthyRightAfterItsRestart(t *testing.T) {
+	v := soundFleet(3)
+	withIncidents(v)
+	for _, s := range v.answered() {
+		s.UptimeSeconds, s.Service = 1, nil
+		s.Impact.UsualUsers, s.Impact.Activity = 30, []pushdapi.Activity{{At: s.At.Add(-20 * time.Second)}, {At: s.At.Add(-50 * time.Second)}}
+	}
+	if r := Judge(v); r.State != StateUnknown || !strings.HasPrefix(r.Unseen[0], "30 of the usual 30 users") {
+		t.Errorf("got %s %q", r.State, r.Unseen)
+	}
+}
+
 func TestAdviceFitsAFleetWithoutNodes(t *testing.T) {
 	for down, want := range map[int]string{2: "must use other nodes", 3: "no node is left"} {
 		v := soundFleet(3)

@@ -49,6 +49,8 @@ type Report struct {
 	Survives string `json:"survives,omitempty"`
 	// UsualSilent is the share of the users who are usually silent, from 0 to 1.
 	UsualSilent float64 `json:"usual_silent,omitempty"`
+	// UsualUsers is the recent peak of the connected users.
+	UsualUsers int64 `json:"usual_users,omitempty"`
 	// LockedOut counts the users who cannot get in. Service counts only connected users.
 	LockedOut int64 `json:"locked_out,omitempty"`
 	// Activity is the traffic now, and then up to ten minutes ago.
@@ -71,7 +73,7 @@ func Judge(v *View) *Report {
 	r.Impacts = impacts(v, r.Problems)
 	if assessed := v.assessed(); assessed != nil {
 		r.Notices, r.Acknowledged = assessed.Notices, assessed.Acknowledged
-		r.UsualSilent = assessed.UsualSilent
+		r.UsualSilent, r.UsualUsers = assessed.UsualSilent, assessed.UsualUsers
 		r.LockedOut, r.Activity = assessed.LockedOut, assessed.Activity
 		r.Risks = append(r.Risks, unwatched(v, assessed)...)
 	}

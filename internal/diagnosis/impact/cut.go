@@ -28,7 +28,7 @@ func (a *assessment) assessCut(silent float64) {
 			a.set(everyone, (1-silent)*a.of(everyone).last(steps + 1)[0])
 			e := a.begin(id, codeClientsGone, steps)
 			e.Symptom = true
-			e.Next = "pushctl check URL"
+			e.Next = checkURL
 			e.Evidence = units.Plural(int64(broken), "connection") + " broke together, and only some of their clients have reached a node since; check the load balancer's limits and its list of nodes"
 		}
 	}

@@ -90,13 +90,13 @@ func effectOf(kind string) *effect {
 	case pushdapi.ReportedToken:
 		return &effect{code: kind, text: "get no token", counted: "clients report failures at the stage token", next: reporters, shareMin: commonShare, beforeLogin: true, stated: true}
 	case pushdapi.ReportedConnect:
-		return &effect{code: kind, text: "cannot reach the gateway", counted: "clients report failures at the stage connect", next: "pushctl check URL", shareMin: commonShare, beforeLogin: true, stated: true, symptom: true}
+		return &effect{code: kind, text: "cannot reach the gateway", counted: "clients report failures at the stage connect", next: checkURL, shareMin: commonShare, beforeLogin: true, stated: true, symptom: true}
 	case pushdapi.ReportedSubscribe:
 		return &effect{code: kind, text: "get no subscription token", counted: "clients report failures at the stage subscribe", next: reporters, shareMin: commonShare, sudden: true, stated: true}
 	case pushdapi.ReportedHandler:
 		return &effect{code: kind, text: "fail to handle their messages", counted: "clients report failures at the stage handler", next: reporters, shareMin: commonShare, sudden: true, stated: true}
 	case pushdapi.RequestUnverified:
-		return &effect{code: "clients_unverified", text: "may be unserved", counted: "no token or back end vouches for their names", shareMin: commonShare, sudden: true, stated: true, unproven: true}
+		return &effect{code: "clients_unverified", text: "may be unserved", counted: "no token or back end vouches for their names, and their attempts fail", shareMin: commonShare, sudden: true, stated: true, unproven: true}
 
 	case pushdapi.RequestLatePublish:
 		return &effect{code: "backend_late", requests: "messages", of: publish, text: "are published late", counted: "the back end is behind its events", next: "pushctl top tokens", shareMin: commonShare, stated: true}
@@ -116,6 +116,22 @@ func effectOf(kind string) *effect {
 		return &effect{code: "tests_failing", requests: "tests", of: kind, text: "fail", counted: "tests fail", next: "pushctl check", shareMin: commonShare, symptom: true}
 	}
 	return nil
+}
+
+// narrowed returns the effect in the words that fit one of its failures.
+func (e *effect) narrowed(k key) *effect {
+	e = new(*e)
+	switch {
+	case k.Kind == pushdapi.RequestUnverified:
+		e.counted += " at the stage " + k.Part
+	case k.Kind == pushdapi.RequestCommand && k.Reason == "login":
+		e.text, e.counted = "cannot renew their tokens", "new tokens are refused"
+	case k.Reason == pushdapi.ReconnectNewClient:
+		e.symptom, e.next = false, "pushctl top users --by reconnects"
+	case k.Reason == pushdapi.DelayPaced:
+		e.symptom = false
+	}
+	return e
 }
 
 // isState reports whether the series of a kind have the users who are affected now.

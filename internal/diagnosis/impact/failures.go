@@ -250,6 +250,12 @@ func (a *assessment) countProofs(open *entry, e *effect) {
 }
 
 func describeFailure(open *entry, e *effect, h harm, risen []*series, steps int) {
+	steps = min(steps, recentSteps)
+	top := slices.MaxFunc(risen, func(a, b *series) int {
+		byCount := cmp.Compare(a.counts.last(steps).sum(), b.counts.last(steps).sum())
+		return cmp.Or(cmp.Compare(victims([]*series{a}), victims([]*series{b})), byCount)
+	})
+	e = e.narrowed(top.key)
 	open.Share, open.Users, open.Next, open.Nodes = min(1, h.share), 0, e.next, nil
 	if e.requests == "" {
 		open.Users = int64(math.Round(h.failed))
@@ -263,15 +269,7 @@ func describeFailure(open *entry, e *effect, h harm, risen []*series, steps int)
 	slices.Sort(open.Nodes)
 	open.Nodes = slices.Compact(open.Nodes)
 
-	steps = min(steps, recentSteps)
-	top := slices.MaxFunc(risen, func(a, b *series) int {
-		byCount := cmp.Compare(a.counts.last(steps).sum(), b.counts.last(steps).sum())
-		return cmp.Or(cmp.Compare(victims([]*series{a}), victims([]*series{b})), byCount)
-	})
-	open.Symptom = e.symptom && top.Reason != pushdapi.DelayPaced && top.Reason != pushdapi.ReconnectNewClient || isSymptom(top.Reason)
-	if top.Reason == pushdapi.ReconnectNewClient {
-		open.Next = "pushctl top users --by reconnects"
-	}
+	open.Symptom = e.symptom || isSymptom(top.Reason)
 	if top.Kind == pushdapi.RequestTest {
 		open.Evidence, open.Nodes = top.detail+adviceFor(top.Kind, top.Reason), nil // the nodes that test are not at fault
 		open.Cause = e.subject(top.Kind, top.Part) + " fail" + adviceFor(top.Kind, top.Reason)
@@ -287,8 +285,6 @@ func describeFailure(open *entry, e *effect, h harm, risen []*series, steps int)
 	rate := perSecond(top.counts.last(steps).mean())
 	if isListed(top.Kind) {
 		open.Nodes = nil // the nodes that take the reports are not at fault
-	} else if top.Kind == pushdapi.RequestUnverified {
-		open.Message += " at the stage " + top.Part
 	}
 	if (isState(top.Kind) || isListed(top.Kind)) && top.counts.last(quietSteps).sum() == 0 {
 		rate = "no new failures, but these users have not been served since"

@@ -97,14 +97,22 @@ func (a *assessment) assessLogins() {
 		if s.Kind != kindLogin || a.entry(s.key) != nil || slices.ContainsFunc(a.open, func(e *entry) bool { return e.explainsMissingLogins(s.App) }) {
 			continue
 		}
-		if steps := a.stoppedFor(s); steps > 0 {
-			users := key{Kind: kindUsers, App: s.App} // an earlier incident may have kept their level from growing
-			a.set(users, max(a.usualOf(users), a.of(users).last(steps + 1)[0]))
-			e := a.begin(s.key, codeTrafficStopped, steps)
-			e.Symptom = true
-			e.Next = "pushctl check URL"
-			e.Evidence = fmt.Sprintf("logins fell from %s to almost none, while users leave and messages are published as usual; check DNS, the load balancer and the login service", perSecond(a.usualOf(s.key)))
+		steps := a.stoppedFor(s)
+		if steps == 0 {
+			continue
 		}
+		users := key{Kind: kindUsers, App: s.App}
+		before := a.of(users).last(steps + 1)[0]
+		fell := fmt.Sprintf("logins fell from %s to almost none", perSecond(a.usualOf(s.key)))
+		// Users who close their connections are not missing. The logins of other applications offset their closes.
+		if left := a.of(key{Kind: kindLeave}).last(steps).sum() - a.successes(kindLogin, "", "").last(steps).sum(); 2*left > before-a.of(users).now() {
+			a.notices = append(a.notices, pushdapi.Incident{Code: codeTrafficStopped, App: s.App, Since: a.ago(steps), Message: fell, Next: checkURL})
+			continue
+		}
+		a.set(users, max(a.usualOf(users), before)) // an earlier incident may have kept their level from growing
+		e := a.begin(s.key, codeTrafficStopped, steps)
+		e.Symptom, e.Next = true, checkURL
+		e.Evidence = fell + ", while connections break and messages are published as usual; check DNS, the load balancer and the login service"
 	}
 	for _, e := range a.open {
 		if e.ID.Kind == kindLogin {

@@ -177,3 +177,46 @@ func TestFailingTestLoginCountsOnceItHasPassedForAWhile(t *testing.T) {
 	r.expect(t, 100, `^critical tests_failing`, traffic(5, "login"))
 	r.expect(t, 15, none, traffic(5, ""))
 }
+
+// Users have reopened tabs for a while. Then half of them leave within 10 s, and nobody arrives.
+func TestUsersWhoCloseTheirConnectionsAreNotMissing(t *testing.T) {
+	traffic := func(users, logins, closes uint32) node {
+		return nodeWith("gw-1", users, users).with(key{Kind: kindLogin}, logins, 0).with(key{Kind: kindLeave}, closes, 0).with(key{Kind: kindPublished}, 80, 0)
+	}
+	f := func(closes uint32, want string) *pushdapi.Impact {
+		t.Helper()
+		r := newReplay()
+		r.expect(t, 20, none, traffic(30, 5, 3))
+		r.expect(t, 1, none, traffic(23, 0, closes))
+		r.expect(t, 1, none, traffic(15, 0, closes))
+		return r.expect(t, 4, want, traffic(15, 0, 0))
+	}
+	if got := f(5, none); got.LockedOut != 0 || !strings.Contains(describe(got.Notices), "logins fell from 1/s") {
+		t.Errorf("got %+v", got)
+	}
+	f(0, `^critical traffic_stopped: logins have stopped`)
+}
+
+func TestAdviceNamesTheTestedURL(t *testing.T) {
+	s := State{Round: 1, TestLogins: map[string]bool{"a.example": true, "https://b.example/connect": false},
+		Open: []entry{{Incident: pushdapi.Incident{Next: checkURL}}}, Notices: []pushdapi.Incident{{Evidence: "look with " + checkURL}}}
+	const want = "pushctl check https://b.example/connect"
+	if got := s.Impact(); got.Incidents[0].Next != want || got.Notices[0].Evidence != "look with "+want {
+		t.Errorf("got %+v", got)
+	}
+	if s.TestLogins = nil; s.Impact().Notices[0].Evidence != "look with "+checkURL {
+		t.Errorf("without a test login: got %+v", s.Impact())
+	}
+}
+
+func TestUsualUsersOutlastARestartOfAYoungFleet(t *testing.T) {
+	r := newReplay()
+	r.expect(t, 3, none, nodeWith("gw-1", 30, 30))
+	r.restart(t)
+	if got := r.expect(t, 2, none, nodeWith("gw-1", 9, 9)); got.UsualUsers != 29 || len(got.Activity) != 2 {
+		t.Errorf("got %+v", got)
+	}
+	if got := r.expect(t, 200, none, nodeWith("gw-1", 9, 9)); got.UsualUsers != 9 {
+		t.Errorf("much later: got %d usual users", got.UsualUsers)
+	}
+}

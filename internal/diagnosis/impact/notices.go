@@ -71,7 +71,7 @@ func (a *assessment) noticeFalls() {
 		}
 	}
 	if a.known >= lastingSteps && len(a.open)+len(a.notices) == 0 && a.connected("") == 0 && a.successes(kindEntry, "", "").last(lastingSteps).sum() >= requestsMin {
-		a.notices = append(a.notices, pushdapi.Incident{Code: codeTrafficChanged, Message: "messages are published, but no client is connected", Next: "pushctl check URL"})
+		a.notices = append(a.notices, pushdapi.Incident{Code: codeTrafficChanged, Message: "messages are published, but no client is connected", Next: checkURL})
 	}
 	a.notices = a.notices[:min(len(a.notices), noticesMax)]
 }

@@ -144,3 +144,25 @@ func TestSamplesThroughReportURL(t *testing.T) {
 	newReplay().expect(t, 12, `client_misdirected: about 200 of .*"wrong_user"`, reporting(pushdapi.ReportedMisdirected, pushdapi.WrongUser, 20))
 	newReplay().expect(t, 12, `client_token: about 100 of .* confirmed about 1,200 logins`, reporting(pushdapi.ReportedToken, "timeout", 100))
 }
+
+// gw-1 takes the reports of the logins on gw-2, and stops before it is read.
+func TestRestartLosesNoSamples(t *testing.T) {
+	r, first, second := newReplay(), nodeWith("gw-1", 20, 20), nodeWith("gw-2", 20, 20)
+	r.expect(t, 20, none, first, second)
+	r.expect(t, 1, none, second.with(key{Kind: pushdapi.RequestSample, Part: pushdapi.SampleAsked}, 20, 0))
+	for _, nodes := range [][]node{{second}, {first, second}, {first, second}} {
+		if got := describe(r.expect(t, 1, none, nodes...).Notices); got != "" {
+			t.Errorf("got the notices %q", got)
+		}
+	}
+}
+
+func TestFailuresAreDescribedByWhatFails(t *testing.T) {
+	base := nodeWith("gw-1", 30, 30)
+	got := describe(newReplay().expect(t, 6, none, base.with(key{Kind: pushdapi.RequestUnverified, Part: pushdapi.StageToken, Reason: "error"}, 6, 30)).Notices)
+	if !strings.Contains(got, `users may be unserved: no token or back end vouches for their names, and their attempts fail at the stage token with the reason "error"`) {
+		t.Errorf("got the notices %q", got)
+	}
+	newReplay().expect(t, 6, `users cannot renew their tokens`, base.with(key{Kind: pushdapi.RequestCommand, Reason: "login"}, 30, 30))
+	newReplay().expect(t, 6, `users cannot send messages or commands`, base.with(key{Kind: pushdapi.RequestCommand, Reason: "rate"}, 30, 30))
+}

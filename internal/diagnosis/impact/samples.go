@@ -14,7 +14,7 @@ func (a *assessment) countSamples(before pushdapi.Samples) {
 	add := func(sum float64, part string) float64 { return kept*sum + a.sampled(part).now() }
 	s := pushdapi.Samples{Offered: add(before.Offered, pushdapi.SampleOffered), Asked: add(before.Asked, pushdapi.SampleAsked), Arrived: add(before.Arrived, pushdapi.SampleArrived)}
 	a.samples = s
-	if before.Asked >= requestsMin && 2*before.Arrived < before.Asked && 2*s.Arrived < s.Asked { // a report may arrive a step later
+	if before.Asked >= requestsMin && 4*before.Arrived < before.Asked && 4*s.Arrived < s.Asked { // a report may arrive a step later
 		a.notices = append(a.notices, pushdapi.Incident{Code: "reports_missing", Message: fmt.Sprintf("only %.0f of %.0f sampled logins were reported through reportUrl, so failures may go unreported too", s.Arrived, s.Asked),
 			Evidence: "check that address, the back end's API token, and that the back end forwards to this fleet with the user's name"})
 	}

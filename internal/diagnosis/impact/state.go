@@ -12,6 +12,7 @@ package impact
 
 import (
 	"cmp"
+	"math"
 	"slices"
 	"time"
 
@@ -46,6 +47,7 @@ type State struct {
 	Reported   map[string]int64 `json:"reported,omitempty"`    // likewise
 	Samples    pushdapi.Samples `json:"samples,omitzero"`
 	Trend      trend.Trend      `json:"trend,omitzero"`
+	Users      float64          `json:"users,omitempty"` // see pushdapi.Impact.UsualUsers
 }
 
 // entry is an open incident.
@@ -94,7 +96,9 @@ func (s *State) Next(now time.Time, by string, readings []Reading, complete bool
 		}
 	}
 	lockouts := a.listUsers(s.Lockouts, readings)
-	a.countSamples(s.Samples)
+	if a.known > 0 && (len(readings) == s.Nodes || s.Round == 0) { // a node that starts or stops takes reports that no reading has
+		a.countSamples(s.Samples)
+	}
 	a.findFalls()
 	a.assessFailures()
 	a.joinRenamed()
@@ -110,6 +114,9 @@ func (s *State) Next(now time.Time, by string, readings []Reading, complete bool
 	if steps := min(a.known, recentSteps); steps > 0 {
 		rate := func(kind string) float64 { return a.successes(kind, "", "").last(steps).mean() / Step.Seconds() }
 		next.Trend = s.Trend.Add(pushdapi.Activity{At: now, Users: int64(a.connected("")), Logins: rate(kindLogin), Deliveries: rate(kindDelivered)})
+	}
+	if next.Users = a.connected(""); now.Sub(s.At) < staleAfter {
+		next.Users = max(next.Users, towards(s.Users, next.Users, learnTime))
 	}
 	next.Unwatched = len(next.TestLogins) == 0 && a.known == windowSteps
 	for _, e := range a.open {
@@ -128,11 +135,8 @@ func (s *State) Impact() *pushdapi.Impact {
 	if s.Round == 0 {
 		return nil
 	}
-	impact := &pushdapi.Impact{At: s.At, By: s.By, Nodes: s.Nodes, Notices: s.Notices, UsualSilent: s.Cohorts.Usual().Silent,
+	impact := &pushdapi.Impact{At: s.At, By: s.By, Nodes: s.Nodes, Notices: s.nameURL(s.Notices), UsualUsers: int64(math.Round(s.Users)), UsualSilent: s.Cohorts.Usual().Silent,
 		LockedOut: s.lockedOut(), Unwatched: s.Unwatched, TestLogins: s.TestLogins, Reported: s.Reported, Samples: s.Samples, Activity: s.Trend.Ends()}
-	if i := slices.IndexFunc(s.Usual, func(l level) bool { return l.key == key{Kind: kindConnections} }); i >= 0 {
-		impact.UsualUsers = int64(s.Usual[i].Count)
-	}
 	for i := range s.Open {
 		switch e := &s.Open[i]; {
 		case !e.Acknowledged:
@@ -141,6 +145,7 @@ func (s *State) Impact() *pushdapi.Impact {
 			impact.Acknowledged = append(impact.Acknowledged, e.incident())
 		}
 	}
+	impact.Incidents = s.nameURL(impact.Incidents)
 	return impact
 }
 

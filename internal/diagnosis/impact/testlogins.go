@@ -1,12 +1,32 @@
 package impact
 
 import (
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 )
 
 // This file reports the test logins at the fleet's public URLs.
+
+// checkURL is the advice to test a public URL, which nameURL fills in.
+const checkURL = "pushctl check URL"
+
+// nameURL returns incidents whose advice has a URL of the test logins, preferably a failing one.
+func (s *State) nameURL(all []pushdapi.Incident) []pushdapi.Incident {
+	urls := slices.Sorted(maps.Keys(s.TestLogins))
+	if len(urls) == 0 {
+		return all
+	}
+	url := urls[max(0, slices.IndexFunc(urls, func(url string) bool { return !s.TestLogins[url] }))]
+	fill := strings.NewReplacer(checkURL, "pushctl check "+pushdapi.TestURL(url)).Replace
+	all = slices.Clone(all)
+	for i, one := range all {
+		all[i].Next, all[i].Evidence, all[i].Cause = fill(one.Next), fill(one.Evidence), fill(one.Cause)
+	}
+	return all
+}
 
 func isTestLogin(k key) bool {
 	return k.Kind == pushdapi.RequestTest && !slices.Contains([]string{pushdapi.TestRoute, pushdapi.TestStore, pushdapi.TestAPI}, k.Part)

@@ -32,13 +32,10 @@ func (t Trend) Add(now pushdapi.Activity) Trend {
 	return Trend{now, past}
 }
 
-// Ends returns the latest value, and then the oldest if that is at least a minute older.
+// Ends returns the latest value, and then the oldest.
 func (t Trend) Ends() []pushdapi.Activity {
-	switch {
-	case len(t.Past) == 0:
+	if len(t.Past) == 0 {
 		return nil
-	case t.Now.At.Sub(t.Past[0].At) < every:
-		return []pushdapi.Activity{t.Now}
 	}
 	return []pushdapi.Activity{t.Now, t.Past[0]}
 }

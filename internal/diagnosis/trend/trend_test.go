@@ -16,7 +16,7 @@ func TestEndsAreTenMinutesApart(t *testing.T) {
 		}
 		return trend.Ends()
 	}
-	if got := run(30*time.Second, 600); len(got) != 1 {
+	if got := run(30*time.Second, 600); got[0].At.Sub(got[1].At) != 25*time.Second {
 		t.Errorf("a new fleet has %+v", got)
 	}
 	if got := run(time.Hour, 600); got[0].At.Sub(got[1].At).Truncate(time.Minute) != span || len(trend.Past) > 12 {

@@ -82,7 +82,7 @@ func (f *stateFile) close(s *impact.State) {
 
 // save spares the disk of an idle node, which has nothing to remember. The caller holds f.mu.
 func (f *stateFile) save(s *impact.State) {
-	if len(s.Usual)+len(s.Open)+len(f.saved.Usual)+len(f.saved.Open) == 0 {
+	if len(s.Usual)+len(s.Open)+len(f.saved.Usual)+len(f.saved.Open) == 0 && s.Users < 1 {
 		return
 	}
 	data, err := json.Marshal(s)
