@@ -282,14 +282,15 @@ func statsRates(s *pushdapi.Stats, wide bool) []string {
 
 // statsHandled shows the time from publish to handled, if any client measures it.
 func statsHandled(s *pushdapi.Service) []string {
-	if s == nil || s.Measured == 0 {
+	if s == nil || s.Handled.S100 == 0 {
 		return nil
 	}
-	return []string{windows("handled after", "", s.Handled, rttCell, "of "+measuredShare(s)+" of the users")}
+	return []string{windows("handled after", "", s.Handled, rttCell, receiptedShare(s)+" have receipts")}
 }
 
-func measuredShare(s *pushdapi.Service) string {
-	return units.Percent(100 * min(1, float64(s.Measured)/float64(max(1, s.Users))))
+// receiptedShare returns the share of the last 100 s of owed messages that the clients' receipts cover.
+func receiptedShare(s *pushdapi.Service) string {
+	return units.Percent(100 * s.Receipted.S100 / max(s.Owed.S100, s.Receipted.S100, 1e-9))
 }
 
 // statsService shows the messages that were lost or late, if there are any.

@@ -82,28 +82,44 @@ func statusUsers(r *health.Report) []string {
 	}
 	share := func(n int64) string { return units.Percent(100 * float64(n) / float64(max(1, s.Users))) }
 	usual := orNone(r.UsualSilent >= 0.001, ", usually "+units.Percent(100*r.UsualSilent))
-	text := fmt.Sprintf("%s served, %s unserved%s, %s silent%s", units.Count(s.Served()),
-		units.Count(s.Unserved), orNone(s.Unserved > 0, " ("+share(s.Unserved)+")"),
-		units.Count(s.Silent), orNone(s.Silent > 0, " ("+share(s.Silent)+usual+")"))
+	served, unserved := units.Count(s.Served())+" served", units.Count(s.Unserved)+" unserved"+orNone(s.Unserved > 0, " ("+share(s.Unserved)+")")
+	if hasUncountedHarm(r) {
+		served = units.Count(s.Users) + " connected" + orNone(r.UsualUsers > s.Users, " (usually "+units.Count(r.UsualUsers)+")")
+		unserved = cmp.Or(orNone(s.Unserved > 0, "at least "+unserved), "an unknown number unserved")
+	}
+	text := fmt.Sprintf("%s, %s, %s silent%s", served, unserved, units.Count(s.Silent), orNone(s.Silent > 0, " ("+share(s.Silent)+usual+")"))
 	text += orNone(r.LockedOut > 0, "; "+units.Count(r.LockedOut)+" locked out (see pushctl closed)")
 	text += orNone(s.Reporting > 0 && s.Reporting < s.Users, "; the clients of "+share(s.Reporting)+" report their failures")
-	return slices.Concat(hang("users", text, statusSeverity), hang("handled", statusHandled(s), statusSeverity), []string{""})
+	lines := hang("users", text, statusSeverity)
+	if s.Users > 0 {
+		lines = append(lines, hang("handled", statusHandled(s), statusSeverity)...)
+	}
+	return append(lines, "")
+}
+
+// hasUncountedHarm reports whether users may be unserved without being in Report.Service: a part of the fleet is not
+// seen, or an incident counts messages instead of users.
+func hasUncountedHarm(r *health.Report) bool {
+	countsMessages := func(i pushdapi.Incident) bool { return i.Users == 0 || i.Code == "publishes_refused" }
+	return len(r.Unseen) > 0 ||
+		slices.ContainsFunc(r.Components, func(c health.Component) bool { return c.Name == health.Nodes && c.State == pushdapi.SeverityCritical }) ||
+		slices.ContainsFunc(r.Impacts, func(i health.Impact) bool { return slices.ContainsFunc(i.Effects, countsMessages) })
 }
 
 func statusHandled(s *pushdapi.Service) string {
-	if s.Measured == 0 {
-		return "not measured: no client sends receipts, so a message counts once it is written"
+	switch {
+	case s.Handled.S100 > 0:
+		return fmt.Sprintf("%s, %s and %s after the publish, over 1, 10 and 100 s, without delays beyond a proxy; receipts cover %s of the messages",
+			rttCell(s.Handled.S1), rttCell(s.Handled.S10), rttCell(s.Handled.S100), receiptedShare(s))
+	case s.Measured > 0:
+		return "not measured yet: no recent receipt"
 	}
-	times := "no recent receipt"
-	if s.Handled.S100 > 0 {
-		times = fmt.Sprintf("%s, %s and %s after the publish, over 1, 10 and 100 s", rttCell(s.Handled.S1), rttCell(s.Handled.S10), rttCell(s.Handled.S100))
-	}
-	return times + "; measured for " + measuredShare(s) + " of the users"
+	return "not measured: no client sends receipts, so a message counts once it is written"
 }
 
 // statusActivity shows the traffic now and earlier, without a verdict.
 func statusActivity(all []pushdapi.Activity) []string {
-	if len(all) < 2 || all[0].Users+all[1].Users == 0 {
+	if len(all) < 2 || all[0].At.Sub(all[1].At) < time.Minute || all[0].Users+all[1].Users == 0 {
 		return nil
 	}
 	const layout = "    %-*s %9s %12s"

@@ -44,12 +44,30 @@ func TestStatusIsNotHealthyWhileDeliveriesFail(t *testing.T) {
 
 func TestStatusShowsHandlingAndEarlierTraffic(t *testing.T) {
 	now := time.Now()
-	r := &health.Report{State: health.StateOK, Service: &pushdapi.Service{Users: 40, Measured: 10, Handled: pushdapi.Windows{S1: 0.014, S10: 0.012, S100: 0.011}},
+	r := &health.Report{State: health.StateOK, Service: &pushdapi.Service{Users: 40, Measured: 40, Owed: pushdapi.Windows{S100: 8}, Receipted: pushdapi.Windows{S100: 2},
+		Handled: pushdapi.Windows{S1: 0.014, S10: 0.012, S100: 0.011}},
 		Activity: []pushdapi.Activity{{At: now, Users: 40, Logins: 1, Deliveries: 11}, {At: now.Add(-630 * time.Second), Users: 633, Logins: 4, Deliveries: 200}}}
 	screen := strings.Join(strings.Fields(strings.Join(Status(r, false, Style{}), " ")), " ")
-	for _, want := range []string{"handled 14 ms, 12 ms and 11 ms after the publish", "measured for 25 % of the users", "traffic now 10 min ago users 40 633 logins 1/s 4/s deliveries 11/s 200/s"} {
+	for _, want := range []string{"handled 14 ms, 12 ms and 11 ms after the publish", "receipts cover 25 % of the messages", "traffic now 10 min ago users 40 633 logins 1/s 4/s deliveries 11/s 200/s"} {
 		if !strings.Contains(screen, want) {
 			t.Errorf("no %q in %s", want, screen)
 		}
 	}
+}
+
+func TestStatusClaimsOnlyWhatWasCounted(t *testing.T) {
+	f := func(r health.Report, want, unwanted string) {
+		t.Helper()
+		if screen := strings.Join(strings.Fields(strings.Join(statusUsers(&r), " ")), " "); !strings.Contains(screen, want) || strings.Contains(screen, unwanted) {
+			t.Errorf("want %q without %q: %s", want, unwanted, screen)
+		}
+	}
+	s := &pushdapi.Service{Users: 20, Measured: 20}
+	f(health.Report{Service: s}, "20 served, 0 unserved, 0 silent handled not measured yet", "100 %")
+	f(health.Report{Service: &pushdapi.Service{}, LockedOut: 30}, "30 locked out", "receipts")
+	frozen := []health.Component{{Name: health.Nodes, State: pushdapi.SeverityCritical}}
+	f(health.Report{Service: s, UsualUsers: 30, Components: frozen}, "20 connected (usually 30), an unknown number unserved", " served")
+	refused := []health.Impact{{Effects: []pushdapi.Incident{{Code: "publishes_refused"}}}}
+	f(health.Report{Service: s, Impacts: refused}, "20 connected, an unknown number unserved", " served")
+	f(health.Report{Service: &pushdapi.Service{Users: 20, Unserved: 5}, Unseen: []string{"gw-2"}}, "at least 5 unserved (25 %)", " served")
 }
