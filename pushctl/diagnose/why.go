@@ -153,6 +153,15 @@ type whyFound struct {
 	info *pushdapi.UserInfo
 }
 
+// reported describes the latest failure that the user's client has reported to any node.
+func (w *whying) reported(found []whyFound) []string {
+	var all []*pushdapi.UserInfo
+	for _, f := range found {
+		all = append(all, f.info)
+	}
+	return table.Gather(w.arg, all).ReportLines()
+}
+
 // user explains all connections of the user that the argument names.
 func (w *whying) user(ctx context.Context) error {
 	found := app.Ask(ctx, w.nodes, func(ctx context.Context, c *pushdapi.Client) (whyFound, error) {
@@ -196,7 +205,7 @@ func (w *whying) user(ctx context.Context) error {
 		return w.absent(ctx, found)
 	}
 	var mu sync.Mutex
-	var notes []string
+	notes := w.reported(found.Vals)
 	if more > 0 {
 		notes = append(notes, fmt.Sprintf("and %s; the connections above have the longest queues", units.Plural(int64(more), "more connection")))
 	}

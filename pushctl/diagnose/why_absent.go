@@ -93,7 +93,7 @@ func (w *whying) absent(ctx context.Context, found *app.Answers[whyFound]) error
 		}
 	}
 	unseen := unseenNodes(found)
-	err := w.Print(app.Each(a.Vals, func() []string { return absentLines(a.Vals, ended, unseen) }))
+	err := w.Print(app.Each(a.Vals, func() []string { return absentLines(a.Vals, ended, unseen, w.reported(found.Vals)) }))
 	// One of the silent ones may have it.
 	return cmp.Or(err, a.Err(), found.Err(), app.Told(&absentError{w.arg}))
 }
@@ -121,7 +121,7 @@ func unseenNodes(found *app.Answers[whyFound]) int {
 	return max(len(unseen), len(found.Silent))
 }
 
-func absentLines(all []*whyAbsent, ended, unseen int) []string {
+func absentLines(all []*whyAbsent, ended, unseen int, reported []string) []string {
 	user := table.Safe(all[0].User)
 	lines := []string{user + " has no connection."}
 	if len(all) > 1 {
@@ -137,6 +137,7 @@ func absentLines(all []*whyAbsent, ended, unseen int) []string {
 		text := fmt.Sprintf("%s cannot connect: the last attempt with that name was refused at %s (%s).", user, r.At.Local().Format("15:04:05"), table.Safe(cmp.Or(r.Detail, r.Reason)))
 		lines = table.Wrap(text, "  ", table.Columns)
 	}
+	lines = append(lines, reported...)
 	known := false
 	for _, a := range all {
 		for _, r := range a.Last {

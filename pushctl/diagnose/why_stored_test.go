@@ -40,7 +40,7 @@ func TestWhyCountsStoredMessages(t *testing.T) {
 
 func TestAbsenceIsUncertainWithSilentNodes(t *testing.T) {
 	found := &app.Answers[whyFound]{Vals: []whyFound{{info: &pushdapi.UserInfo{UnansweredNodes: []string{"gw-2"}}}}}
-	if line := absentLines([]*whyAbsent{{User: "u"}}, 0, unseenNodes(found))[0]; !strings.Contains(line, "may be on 1 node") {
+	if line := absentLines([]*whyAbsent{{User: "u"}}, 0, unseenNodes(found), nil)[0]; !strings.Contains(line, "may be on 1 node") {
 		t.Error(line)
 	}
 }

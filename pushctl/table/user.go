@@ -131,9 +131,7 @@ func User(w *Whereabouts, now time.Time, wide bool, st Style) []string {
 	for i, n := range notes {
 		notes[i] = Cut(n, Columns)
 	}
-	if r := w.lastReport(); r != nil {
-		notes = append(notes, Wrap(reportNote(r), "  ", Columns)...)
-	}
+	notes = append(notes, w.ReportLines()...)
 	if w.Stored != nil {
 		for _, n := range w.Stored.notes(w.User) {
 			notes = append(notes, Wrap(n, "  ", Columns)...)
@@ -146,6 +144,14 @@ func User(w *Whereabouts, now time.Time, wide bool, st Style) []string {
 		lines = append(append(lines, ""), userHistory(w.History, now, wide, st)...)
 	}
 	return lines
+}
+
+// ReportLines describes the latest failure that the user's client has reported, if there is one.
+func (w *Whereabouts) ReportLines() []string {
+	if r := w.lastReport(); r != nil {
+		return Wrap(reportNote(r), "  ", Columns)
+	}
+	return nil
 }
 
 // lastReport returns the latest report that any node has received, or nil.
