@@ -81,11 +81,11 @@ func (b *batch) stamp(s *message.Message) uint64 {
 
 // deliverToUser adds an encoded message for a user's connections. mark is its ID in the replay buffers, or 0.
 func (b *batch) deliverToUser(s *message.Message, user *message.Text, msg slab.Ref, mark uint64) message.Outcome {
-	handles, pos, o := b.p.Router.Route(user.Val, msg, mark, b.handles[:0])
+	handles, added, o := b.p.Router.Route(user.Val, msg, mark, b.handles[:0])
 	b.handles = handles
 	b.retain(msg, len(handles))
 	for _, h := range handles {
-		b.put(h.Loop(), reactor.Item{H: h, Msg: msg, Pos: pos.Pos, Skew: pos.Skew})
+		b.put(h.Loop(), reactor.Item{H: h, Msg: msg, Pos: uint32(added.Index), Skew: uint32(added.Position) - uint32(added.Index)})
 	}
 	if t := b.p.trace.Load(); t != nil {
 		(*t)(user.Val, s, b.source.hop, o, push.DropNone)
@@ -96,7 +96,10 @@ func (b *batch) deliverToUser(s *message.Message, user *message.Text, msg slab.R
 // deliverToMany logs an encoded message under a mark, and adds it for a group's members or for everybody.
 func (b *batch) deliverToMany(s *message.Message, msg slab.Ref, mark uint64) message.Outcome {
 	msg, route := b.p.Router.SendLogged(s.Group.Val, msg, mark)
-	if b.toGroup(route, msg) == 0 {
+	switch n := b.toGroup(route, msg); {
+	case route.Repeat:
+		return message.Duplicate
+	case n == 0:
 		return message.Absent
 	}
 	return message.Routed
@@ -117,14 +120,8 @@ func (b *batch) toGroup(route router.Route, msg slab.Ref) int {
 	return n
 }
 
-// gapToGroup adds a gap for a group's members, or for everybody if the name is empty.
-func (b *batch) gapToGroup(group []byte) {
-	b.p.Router.Logs.Interrupt(group)
-	b.toLoops(b.p.Router.SendGap(group), 0)
-}
-
 func (b *batch) toLoops(route router.Route, msg slab.Ref) (n int) {
-	it := reactor.Item{Kind: reactor.KindAll, H: reactor.ToGroup(route.Group, uint32(route.Tag)), Msg: msg, Pos: route.Place}
+	it := reactor.Item{Kind: reactor.KindAll, H: reactor.ToGroup(route.Group, uint32(route.Tag)), Msg: msg}
 	if !route.Everyone {
 		it.Kind = reactor.KindGroup
 	}
@@ -297,13 +294,13 @@ func (b *batch) refuse(loop int, items []reactor.Item) {
 	}
 	for i := range items {
 		b.recordRefused(items[i].Msg)
+		group, _ := items[i].Group()
 		if items[i].Kind == reactor.KindGroup && message.Typed(b.p.Messages.Tail(items[i].Msg)) {
-			group, _ := items[i].Group()
 			b.p.Router.Rosters.Invalidate(b.p.Router.GroupName(group))
 		}
 		b.p.Messages.Release(items[i].Msg)
 		if items[i].Kind != reactor.KindSend {
-			b.p.Router.Activity.Dequeued(loop, items[i].Pos)
+			b.p.Router.Dequeued(loop, group)
 		}
 		b.p.Receipts.Settle(items[i].Receipt, push.DropInboxFull, 1)
 	}

@@ -145,7 +145,6 @@ func New(c Config) *Broker {
 		dedup: newDedup(int(c.Knobs.DedupEntries.Get())), relayWait: sync.NewCond(new(sync.Mutex)), entrance: make(chan struct{}, 1)}
 	c.Messages.Unheard = func(m *slab.Meta) { p.dedup.forget(m.ID, reactor.MS(m.At)) }
 	c.Router.Logs.Copied = p.rememberCopied
-	c.Router.Logs.GroupIsNewer = c.Router.GroupIsNewer
 	for i := range p.budgets {
 		p.budgets[i] = p.newBudgets()
 	}

@@ -2,29 +2,14 @@ package broker_test
 
 import (
 	"testing"
-	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 )
 
 func TestRetryOfACopiedMessage(t *testing.T) {
-	for name, c := range map[string]struct {
-		safe                 time.Duration
-		inherited, duplicate bool
-	}{
-		"no member can lack it":                 {safe: time.Hour, duplicate: true},
-		"an earlier member may lack it":         {},
-		"the members are older than an upgrade": {safe: time.Hour, inherited: true},
-	} {
-		t.Run(name, func(t *testing.T) {
-			r := withGroupBob(t)
-			if c.inherited {
-				idx, _ := r.Router.GroupLookup([]byte("bob"))
-				r.Router.GroupInherited(idx)
-			}
-			r.Router.Logs.Copied("bob", parse(t, toGroupBob).AppendTail(nil, nil), reactor.MS(r.Clock()), c.safe)
-			expectDuplicate(t, r, toGroupBob, c.duplicate)
-			expectDuplicate(t, r, toUserBob, false)
-		})
-	}
+	r := withGroupBob(t)
+	r.Router.Logs.Copied(recent.Name{Text: "bob"}, parse(t, toGroupBob).AppendTail(nil, nil), reactor.MS(r.Clock()))
+	expectDuplicate(t, r, toGroupBob, true)
+	expectDuplicate(t, r, toUserBob, false)
 }

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
-	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
+	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
@@ -103,7 +103,7 @@ func (in *intake) toMany(s *message.Message) {
 	}
 	mark := in.nextMark()
 	if in.fleet == nil && in.p.Fleet != nil && in.p.Fleet.Any() {
-		mark = grouplog.Local
+		mark = recent.Local
 	}
 	o := in.deliverToMany(s, msg, mark)
 	if o == message.Routed { // each loop counts its receivers

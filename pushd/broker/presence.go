@@ -58,6 +58,6 @@ func (b *batch) updateRoster(u *message.RosterUpdate) {
 			return
 		}
 		copy(room, tail)
-		b.toGroup(b.p.Router.Send([]byte(u.Group)), msg)
+		b.toGroup(b.p.Router.SendTurn([]byte(u.Group)), msg)
 	}
 }

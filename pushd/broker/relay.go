@@ -5,6 +5,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
 )
@@ -99,18 +100,24 @@ func (r *Relay) Presence(u *message.RosterUpdate) {
 
 // Gap tells the connections of some users and groups that they may lack a message, and notes that
 // for clients that will resume. Only a task may call it.
-func (r *Relay) Gap(missed func(partition.Name) bool, emptyGroups []string) {
+func (r *Relay) Gap(missed func(partition.Name) bool) {
 	b, p := r.beginBatch(nil), r.p
 	defer r.endBatch(b)
-	if missed(0) {
-		b.gapToGroup(nil)
+	all := missed(0)
+	p.Router.Logs.Each(func(log recent.Log) {
+		if name := log.Status().Name; all || missed(p.Fleet.NameOf(!name.IsUser, []byte(name.Text))) {
+			log.Interrupt()
+		}
+	})
+	if all {
+		b.toLoops(p.Router.Send(nil), 0)
 	} else {
-		for _, h := range p.Router.Interrupt(func(user []byte) bool { return missed(p.Fleet.NameOf(false, user)) }) {
+		for _, h := range p.Router.Handles(func(user []byte) bool { return missed(p.Fleet.NameOf(false, user)) }) {
 			b.put(h.Loop(), reactor.Item{H: h})
 		}
-		for _, group := range append(p.Router.GroupNames(), emptyGroups...) {
+		for _, group := range p.Router.GroupNames() {
 			if missed(p.Fleet.NameOf(true, []byte(group))) {
-				b.gapToGroup([]byte(group))
+				b.toLoops(p.Router.Send([]byte(group)), 0)
 			}
 		}
 	}
@@ -120,6 +127,21 @@ func (r *Relay) Gap(missed func(partition.Name) bool, emptyGroups []string) {
 				break
 			}
 		}
+	}
+}
+
+// CheckRepeats gives a gap for the messages that have arrived again, if their log may have lost them since their first
+// arrival. Only a task may call it.
+func (r *Relay) CheckRepeats(bodies [][]byte) {
+	b, lost := r.beginBatch(nil), map[partition.Name]bool{}
+	for _, body := range bodies {
+		if _, valid := b.decode(body, routing.Source{}); valid && r.p.Router.Logs.Of(b.name()).MayLack(b.entryMark) {
+			lost[r.p.Fleet.NameOf(!b.name().IsUser, []byte(b.name().Text))] = true
+		}
+	}
+	r.endBatch(b)
+	if len(lost) > 0 {
+		r.Gap(func(name partition.Name) bool { return lost[name] })
 	}
 }
 

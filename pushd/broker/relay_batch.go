@@ -7,6 +7,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
+	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
@@ -40,11 +41,10 @@ func (b *relayBatch) add(body []byte, from routing.Source) message.Outcome {
 		user = &s.User
 	}
 	msg, dropped := b.encode(s, user, age)
-	if dropped == push.DropMemory && user == nil { // the other gateways have logged it
-		b.p.Router.Logs.Of(s.Group.Val).Interrupt()
+	if dropped == push.DropMemory { // the other gateways have logged it
+		b.p.Router.Logs.Of(b.name()).Interrupt()
 	}
 	if dropped != push.DropNone {
-		b.p.Router.Skipped(s.User.Val, s.Group.Val)
 		return message.Routed
 	}
 	if user == nil {
@@ -55,6 +55,11 @@ func (b *relayBatch) add(body []byte, from routing.Source) message.Outcome {
 		b.recordRouted(s, user, o)
 	}
 	return o
+}
+
+// name returns the receiver of the decoded message.
+func (b *relayBatch) name() recent.Name {
+	return recent.Name{IsUser: b.message.User.Given(), Text: string(b.message.User.Val) + string(b.message.Group.Val)}
 }
 
 func (b *relayBatch) toMany(s *message.Message, msg slab.Ref) message.Outcome {

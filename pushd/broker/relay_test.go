@@ -100,7 +100,7 @@ func TestGapsAndStoredMessagesWaitForBusyLoopsButNotForEndedOnes(t *testing.T) {
 		relay := r.NewRelay()
 		relay.Begin()
 		defer relay.End()
-		relay.Gap(func(partition.Name) bool { return true }, nil)
+		relay.Gap(func(partition.Name) bool { return true })
 	})
 	f("a stored message", func(r *brokertest.Rig) {
 		r.Arrived(&store.Message{To: []byte("bob"), Seq: 1, Data: []byte(`"data":1}`)})

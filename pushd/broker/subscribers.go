@@ -24,7 +24,7 @@ func (p *Broker) CountSender() func(group string, count int64) {
 		msg, buf, ok := p.Messages.New(len(tail), slab.Meta{At: b.at})
 		if ok {
 			copy(buf, tail)
-			b.toGroup(p.Router.SendUnnoted([]byte(group)), msg)
+			b.toGroup(p.Router.Send([]byte(group)), msg)
 		} else {
 			b.tally.Dropped[push.DropMemory]++
 		}

@@ -15,10 +15,13 @@ import (
 
 // User describes a user's connections.
 func (p *Broker) User(u string) pushdapi.UserInfo {
-	info := pushdapi.UserInfo{User: u, Replay: p.Router.Held(u), Sessions: []pushdapi.UserConn{}, DroppedBy: p.Refused(u),
+	info := pushdapi.UserInfo{User: u, Sessions: []pushdapi.UserConn{}, DroppedBy: p.Refused(u),
 		BarredSeconds: p.Router.Revocations.BarredFor(u).Seconds()}
-	if p.Router.HasBuffer(u) && p.Fleet != nil {
-		info.Standby = p.Fleet.StandbyOf(u)
+	if log := p.Router.Logs.Users.Of([]byte(u)); log.Status().Active {
+		info.Replay = log.Len()
+		if p.Fleet != nil {
+			info.Standby = p.Fleet.StandbyOf(u)
+		}
 	}
 	for _, h := range p.Router.Connections(u) {
 		row, err := pushdapi.UserConn{ConnRow: pushdapi.ConnRow{Conn: h.String(), User: u}}, error(nil)

@@ -193,7 +193,6 @@ func (n *Node) buildRouter(clock *reactor.Clock, messages *slab.Messages) (*rout
 	c := router.Config{Turn: presence.Turn, Loops: n.loops.Size, Messages: messages, Knobs: n.knobs.router, Revocations: n.revocations, Presence: n.cfg.Presence,
 		UsersMax: 8 << 20, Nanos: clock.Now, Clock: func() uint32 { return reactor.MS(clock.Now()) }}
 	if n.fleet != nil {
-		c.Epoch = n.epoch
 		c.Known = n.fleet.Known
 		c.Share = n.fleet.Share
 	}
@@ -232,8 +231,7 @@ func (n *Node) buildBroker() {
 	if n.fleet == nil {
 		return
 	}
-	s.Fleet.Others = n.fleet
-	s.Fleet.DedupWindow = n.knobs.publish.DedupWindow.Get
+	s.Fleet.Others, s.Fleet.MayMeetLastRelease = n.fleet, n.fleet.HasLastRelease
 	n.relay = n.publish.NewRelay()
 	n.fleet.Attach(s.Router, n.relay, n.publish.Transit)
 	if n.heir == nil { // a successor learns of its peers in Member.Expect, once it has its connections

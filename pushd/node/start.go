@@ -182,7 +182,7 @@ func (n *Node) housekeep(stop <-chan struct{}) {
 			return
 		case <-pulse.After(time.Second):
 		}
-		n.shared.Router.Expire(reactor.MS(n.shared.Clock.Now()))
+		n.shared.Router.Expire()
 		n.tuner.Trim()
 		n.pusher.hooks.Expire()
 		if n.fleet != nil && n.life.Serving() {

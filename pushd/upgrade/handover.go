@@ -61,7 +61,6 @@ type successor struct {
 	loops    []*handover.Link
 	out      *slab.Outgoing  // sends messages; set by precopy
 	rings    *router.Precopy // likewise
-	untrack  func()          // ends the fleet's tracking of changes; nil without a fleet
 	took     bool            // it has written KindTook
 	left     atomic.Bool     // the switch is complete
 }
@@ -163,9 +162,6 @@ func (s *successor) kill() (took bool) {
 func (s *successor) forget() {
 	s.out.Close()
 	s.rings.End()
-	if s.untrack != nil {
-		s.untrack()
-	}
 	s.close()
 }
 
@@ -276,14 +272,8 @@ func (s *successor) precopy() error {
 	s.out = slab.NewOutgoing(s.Shared.Messages, s.messages)
 	s.talk.Before = s.out.Flush
 	s.rings = s.Shared.Router.NewPrecopy(s.talk, s.out)
-	if s.Fleet != nil {
-		s.untrack = s.Fleet.TrackEmptyGroups()
-	}
 	var pace handover.Pace
-	if err := s.precopyEmptyGroups(pace.Spend); err != nil {
-		return err
-	}
-	if _, _, err := s.rings.Rings(pace.Spend); err != nil {
+	if _, err := s.rings.Changes(pace.Spend); err != nil {
 		return err
 	}
 	var told []<-chan error
@@ -323,31 +313,21 @@ func (s *successor) precopy() error {
 		}
 	}
 	for rounds := new(handover.Rounds); ; {
-		sent, all, err := s.rings.Rings(pace.Spend)
+		sent, err := s.rings.Changes(pace.Spend)
 		if err != nil {
 			return err
 		}
-		if rounds.Enough(sent, all) {
-			return s.rings.Rest() // if the buffers change faster than the pace, the switch must not inherit the backlog
+		if rounds.Enough(sent, s.rings.Len()) {
+			return nil
 		}
 	}
 }
 
-func (s *successor) precopyEmptyGroups(spend func(handover.Work)) error {
-	if s.Fleet == nil {
-		return nil
-	}
-	return s.Fleet.SendEmptyGroups(s.talk, spend)
-}
-
-// catchUp sends the latest changes of groups, and waits until the successor has applied all records so far.
+// catchUp sends the latest changes of logs and last values, and waits until the successor has applied all records so far.
 // Otherwise clients would wait for that backlog during the switch.
 func (s *successor) catchUp() error {
 	s.talk.Patience(switchTimeout)
-	if err := s.precopyEmptyGroups(handover.Unpaced); err != nil {
-		return err
-	}
-	if _, err := s.rings.Groups(handover.Unpaced); err != nil {
+	if _, err := s.rings.Changes(handover.Unpaced); err != nil {
 		return err
 	}
 	if err := s.talk.Say(handover.KindStep, nil); err != nil {

@@ -9,7 +9,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/upgrade"
 )
@@ -53,7 +53,7 @@ func TestSwitchSendsRingsAfterLoopsHaveStopped(t *testing.T) {
 		close(busy)
 		time.Sleep(100 * time.Millisecond) // the lateness under test; the result does not depend on its length
 		h := push.MakeHandle(0, 0, 1, 1)
-		head, err := c.Shared.Router.Login("late", h, 0, &replay.Resume{})
+		head, err := c.Shared.Router.Login("late", h, 0, &router.Resume{})
 		if err != nil {
 			t.Error(err)
 		}

@@ -16,7 +16,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -215,9 +214,9 @@ func New(t testing.TB, set ...string) *Rig {
 	t.Cleanup(func() { past.Close() })
 	r.Broker = broker.New(broker.Config{History: past, Loops: r.FakeLoops, Router: rt, Messages: msgs, Receipts: tab, Sessions: r.FakeSessions, Knobs: k, Clock: clock.Now})
 	for i, u := range []string{"ann", "bob", "carl", "ann"} {
-		var q *replay.Resume
+		var q *router.Resume
 		if u == "carl" {
-			q = &replay.Resume{}
+			q = &router.Resume{}
 		}
 		if _, err := rt.Login(u, push.MakeHandle(0, uint8(i/3), uint32(i), 1), 0, q); err != nil {
 			t.Fatal(err)

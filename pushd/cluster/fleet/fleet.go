@@ -32,7 +32,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
 	"github.com/pushfleet/pushfleet/pushd/cluster/view"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
-	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
@@ -48,11 +47,9 @@ type Gateway interface {
 	Close()
 
 	Deliver(bodies [][]byte, from routing.Source, done func([]message.Outcome, *routing.Counts, []routing.Counts))
-	Gap(missed func(partition.Name) bool, emptyGroups []string)
+	Gap(missed func(partition.Name) bool)
+	CheckRepeats(bodies [][]byte)
 	Presence(*message.RosterUpdate)
-	Identify(body []byte) (mark, id uint64)
-	Describe(msg slab.Ref, name string, mark uint64) (body []byte, age time.Duration)
-	Restore(body []byte, age time.Duration, user, group string) slab.Ref
 	Finished(receipt uint32, messages []routing.Message, results []message.Outcome, counts *routing.Counts)
 }
 
@@ -84,21 +81,24 @@ type Fleet struct {
 	linked atomic.Bool                   // there are peers
 	soon   atomic.Bool                   // timer is set for an early tick
 
-	changing sync.Mutex // held for a change of peers
-	changes  changes
-	later    deferredCalls
-	offering atomic.Int32 // rounds of offerIfDue that are under way
+	hasLastRelease atomic.Bool // see routing.Node.HasLastRelease
+
+	changing    sync.Mutex // held for a change of peers
+	changes     changes
+	later       deferredCalls
+	offering    atomic.Int32 // rounds of offerIfDue that are under way
+	trustsUntil atomic.Int64 // see TrustsHeld
+	accepting   atomic.Int32 // calls of standby.Offered that wait for the gateway
 
 	mu        sync.Mutex
 	view      *view.View
 	core      *routing.Node
 	timer     *time.Timer
 	closed    bool
-	lingering lingering
 	regions   regions
 	repairs   repairs
 	former    pushdapi.Link // the counters of the closed links
-	inherited [][]byte      // routing records of the previous process; nil unless it has handed over its state
+	inherited [][]byte      // routing records of the previous process
 }
 
 // New returns a fleet without other nodes. Call Attach before anything else.
@@ -142,6 +142,7 @@ func (f *Fleet) step(fn func()) {
 	fn()
 	f.core.Flush()
 	f.busy.Store(!f.core.Idle())
+	f.noteTrust()
 	shared := f.core.Shared()
 	if shared != f.shared.Load() {
 		f.shared.Store(shared)
@@ -210,15 +211,18 @@ func (f *Fleet) tick() {
 		f.timer.Reset(pulse.Until(routing.TickEvery))
 		f.soon.Store(false)
 		f.applyChanges()
-		f.expireGroups()
 		f.offerIfDue()
 		f.repairIfDue()
 		f.core.Tick()
+		f.hasLastRelease.Store(f.core.HasLastRelease())
 		if f.watcher != nil {
 			f.watcher.Observe(f.view.Running())
 		}
 	})
 }
+
+// HasLastRelease reports whether another node runs the release build.Oldest.
+func (f *Fleet) HasLastRelease() bool { return f.hasLastRelease.Load() }
 
 // activate creates the state machine, with all that the node has already.
 func (f *Fleet) activate() {
@@ -228,8 +232,8 @@ func (f *Fleet) activate() {
 		f.core = routing.New(f.Node, f.Epoch, rand.Uint64(), f.view, host{f})
 		f.core.SetRegions(f.regions.own, f.regions.all)
 		f.active.Store(true)
-		f.subscribeAll()
 		f.core.SetHolding(standby{f})
+		f.subscribeAll()
 	}
 	f.step(func() {})
 }
@@ -241,7 +245,7 @@ func (f *Fleet) SetApart(apart bool) {
 		f.activate()
 	}
 	f.do(func() {
-		f.setInFleet(apart || f.linked.Load())
+		f.router.Logs.SetInFleet(apart || f.linked.Load())
 		f.core.ExpectMembers(apart)
 	})
 	f.apart.Store(apart)
@@ -318,10 +322,11 @@ func (f *Fleet) Partitions() (p *pushdapi.Partitions) {
 	}
 	f.do(func() {
 		s := f.core.Stats()
+		held, heldBytes := f.router.Logs.Held()
 		p = &pushdapi.Partitions{Total: partition.Count + len(f.regions.all)*partition.PerRegion, Owned: s.Owned, Standby: s.Standby, Moving: s.Moving, Flooded: s.Flooded,
 			Names: s.Names, Routed: s.Messages, Losses: s.Losses,
 			ResendBytes: s.Buffered, ResendBytesMax: f.resendMax(), Resent: s.Resent, Markers: s.Markers,
-			HeldLogs: s.HeldLogs, HeldBytes: s.HeldBytes, NoStandby: s.NoStandby, CopyingLogs: s.Copying || f.offering.Load() > 0}
+			HeldLogs: int(held), HeldBytes: int(heldBytes), NoStandby: s.NoStandby, CopyingLogs: s.Copying || f.offering.Load() > 0 || standby{f}.Copying()}
 	})
 	return p
 }

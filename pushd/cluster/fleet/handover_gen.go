@@ -13,12 +13,6 @@ func (r *fleetRecord) Append(e *handover.Enc) {
 	for i := range r.routing {
 		e.Bytes(1, r.routing[i])
 	}
-	for i := range r.emptyGroups {
-		e.Text(2, r.emptyGroups[i])
-	}
-	for i := range r.endedGroups {
-		e.Text(3, r.endedGroups[i])
-	}
 }
 
 // Decode sets the fields that a record has, and appends to slices. Byte slices refer to the record.
@@ -29,10 +23,6 @@ func (r *fleetRecord) Decode(record []byte) (err error) {
 		switch f.Num {
 		case 1:
 			r.routing = append(r.routing, f.Raw)
-		case 2:
-			r.emptyGroups = append(r.emptyGroups, f.Text())
-		case 3:
-			r.endedGroups = append(r.endedGroups, f.Text())
 		default:
 			err = cmp.Or(err, f.Unknown())
 		}

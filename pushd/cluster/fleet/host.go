@@ -52,13 +52,7 @@ func (h host) Finished(receipt uint32, messages []routing.Message, results []mes
 }
 
 func (h host) Missed(missed func(partition.Name) bool) {
-	var empty []string
-	for group := range h.lingering.since {
-		if missed(h.groupName(group)) {
-			empty = append(empty, group)
-		}
-	}
-	h.gateway.Add(func() { h.gateway.Gap(missed, empty) })
+	h.gateway.Add(func() { h.gateway.Gap(missed) })
 }
 
 func (h host) Presence(u *message.RosterUpdate) {

@@ -17,7 +17,8 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
 	"github.com/pushfleet/pushfleet/pushd/cluster/transit"
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -26,7 +27,7 @@ import (
 
 // TestClientsThatMove has real registers and links, whose delays differ a thousandfold. Three clients of
 // one user leave at any frame and come back anywhere, while all nodes publish and one after the other is
-// replaced. From its hello on each client gets each message once and in the order of its node. With rings
+// replaced. From its hello on each client gets each message once and in the order of its node. With logs
 // that are large enough there is no gap; with small ones none is missing without one.
 func TestClientsThatMove(t *testing.T) {
 	for seed := range uint64(testsize.Pick(40, 4)) {
@@ -143,7 +144,7 @@ func (w *world) start() {
 	k.DedupWindow, k.DedupIDs = routerKnobs.ReplayTTL.Duration, k.RoomUsers // no message has an ID
 	n.fleet = New(Config{Node: fmt.Sprint(n.id), Epoch: fmt.Sprint(n.id), Knobs: k})
 	n.msgs, _ = slab.NewMessages(64<<20, func() int64 { return 64 << 20 })
-	n.Router, _ = router.New(router.Config{UsersMax: 1, Messages: n.msgs, Knobs: routerKnobs, Epoch: fmt.Sprint(n.id),
+	n.Router, _ = router.New(router.Config{UsersMax: 1, Messages: n.msgs, Knobs: routerKnobs, Nanos: func() int64 { return int64(time.Since(began)) },
 		Clock: func() uint32 { return uint32(time.Since(began).Milliseconds()) },
 		Known: n.fleet.Known})
 	if _, err := knobs.Set("replay.messages_max", fmt.Sprint(w.ring), "test", ""); err != nil {
@@ -214,29 +215,15 @@ func (g modelGateway) Close()                       { close(g.tasks) }
 
 func (modelGateway) Finished(uint32, []routing.Message, []message.Outcome, *routing.Counts) {}
 
-func (g modelGateway) Gap(func(partition.Name) bool, []string) { g.n.w.t.Error("a loss is reported") }
+func (g modelGateway) Gap(func(partition.Name) bool) { g.n.w.t.Error("a loss is reported") }
 
 func textOf(body []byte) []byte { return body[bytes.LastIndexByte(body, '<')+1:] }
 
-func (modelGateway) Identify(body []byte) (mark, id uint64) {
-	return uint64(partition.NameOf(true, textOf(body))), 0
-}
-
-func (g modelGateway) Describe(msg slab.Ref, _ string, _ uint64) ([]byte, time.Duration) {
-	return append([]byte("<"), g.n.msgs.Tail(msg)...), 0
-}
-
-func (g modelGateway) Restore(body []byte, _ time.Duration, _, _ string) slab.Ref {
-	msg, tail, _ := g.n.msgs.New(len(textOf(body)), slab.Meta{})
-	copy(tail, textOf(body))
-	return msg
-}
-
 func (g modelGateway) Deliver(bodies [][]byte, _ routing.Source, done func([]message.Outcome, *routing.Counts, []routing.Counts)) {
 	for _, body := range bodies {
-		mark, _ := g.Identify(body)
-		msg := g.Restore(body, 0, "u", "")
-		g.n.Route([]byte("u"), msg, mark, nil)
+		msg, tail, _ := g.n.msgs.New(len(textOf(body)), slab.Meta{})
+		copy(tail, textOf(body))
+		g.n.Route([]byte("u"), msg, uint64(partition.NameOf(true, textOf(body))), nil)
 		g.n.msgs.Release(msg)
 	}
 	done(make([]message.Outcome, len(bodies)), &routing.Counts{}, nil)
@@ -253,43 +240,37 @@ type modelClient struct {
 	on     *modelNode
 	h      push.Handle
 	link   router.Link
-	ready  chan func() // nil once it is greeted
+	log    recent.Log
+	at     recent.Place  // of the last of the frames
+	ready  chan struct{} // nil once it is greeted
 	frames []modelFrame
-	at     replay.Place // of the last of them
 }
 
 type modelFrame struct {
-	at   replay.Place
+	at   recent.Position
 	text string
 }
 
 func (c *modelClient) come(n *modelNode) {
 	c.w.conns++
-	q, ready := &replay.Resume{HasPos: c.epoch != "", Epoch: c.epoch == fmt.Sprint(n.id), After: c.pos}, make(chan func(), 1)
+	q, ready := &router.Resume{}, make(chan struct{}, 1)
 	c.on, c.h, c.ready = n, push.Handle(c.w.conns), ready
 	c.link, _ = n.Login("u", c.h, 0, q)
-	greet := func() {
-		frames := n.frames(q.From(), q.Gap, q.Messages)
-		ready <- func() { c.frames, c.at = frames, replay.Place{Pos: q.Pos, Skew: q.Skew} }
+	c.log, c.at = q.Log, q.Place
+	var want *recent.Position
+	if c.epoch != "" {
+		want = new(recent.Position(c.pos))
 	}
-	back := func(r *replay.Request, m *replay.Snapshot) { n.ResumeFrom(r, m, q); greet() }
-	r := replay.Request{User: "u", Epoch: c.epoch, After: c.pos, LoginPos: q.Pos}
-	if !q.HasPos || q.Epoch {
-		if !n.fleet.Announce([]string{"u"}, nil, func(bool) { greet() }) {
-			greet()
-		}
-	} else if !n.fleet.Recall(r, back) {
-		back(&r, nil)
+	search := func(bool) { q.Log.Search(want, func() { ready <- struct{}{} }) }
+	if !n.fleet.Announce([]string{"u"}, nil, func(bool) { go search(true) }) {
+		search(true)
 	}
 }
 
-func (n *modelNode) frames(from replay.Place, gap bool, all []replay.Message) []modelFrame {
-	frames := []modelFrame{{from, map[bool]string{true: "gap"}[gap]}}
-	for _, m := range all {
-		frames = append(frames, modelFrame{m.Place, string(n.msgs.Tail(m.Msg))})
-		n.msgs.Release(m.Msg)
-	}
-	return frames
+// restart continues with the messages that the log still has.
+func (c *modelClient) restart(text string) {
+	place, position, _ := c.log.Start(c.at.At)
+	c.at, c.frames = place, append(c.frames, modelFrame{position, text})
 }
 
 func (c *modelClient) leave() {
@@ -302,15 +283,30 @@ func (c *modelClient) leave() {
 // read takes up to n frames.
 func (c *modelClient) read(n int) {
 	if len(c.ready) > 0 {
-		(<-c.ready)()
 		c.ready = nil
+		place, found := c.log.Find(recent.Position(c.pos))
+		switch {
+		case c.epoch == "":
+			c.at = c.log.End()
+			c.restart("")
+		case found:
+			c.at = place
+		default:
+			c.at = c.log.End()
+			c.restart("gap")
+		}
 	}
 	if c.on == nil || c.ready != nil {
 		return
 	}
-	missed, gap := c.on.Missed(c.h, c.link, c.at.Pos, c.at.Pos+1<<20)
-	c.frames = append(c.frames, c.on.frames(c.at, gap, missed)...)
-	c.at = c.frames[len(c.frames)-1].at
+	take := func(msg slab.Ref, _ recent.Index, after recent.Position) bool {
+		c.frames = append(c.frames, modelFrame{after, string(c.on.msgs.Tail(msg))})
+		c.on.msgs.Release(msg)
+		return true
+	}
+	for c.log.Read(&c.at, take) == cursor.Gap {
+		c.restart("gap")
+	}
 	for ; n > 0 && len(c.frames) > 0; n-- {
 		c.take(c.frames[0])
 		c.frames = c.frames[1:]
@@ -335,7 +331,7 @@ func (c *modelClient) take(f modelFrame) {
 	} else if f.text == "gap" && c.w.ring > 100 {
 		c.w.t.Errorf("a gap behind %s-%d on node %d", c.epoch, c.pos, c.on.id)
 	}
-	c.epoch, c.pos = fmt.Sprint(c.on.id), f.at.Number()
+	c.epoch, c.pos = fmt.Sprint(c.on.id), uint32(f.at)
 }
 
 func (c *modelClient) finish() {

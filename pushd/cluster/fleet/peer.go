@@ -102,7 +102,7 @@ func (f *Fleet) setPeers(ctx context.Context, now []Peer, successor bool) error 
 		f.mesh.Set(links)
 		f.core.SetMembers(members)
 		f.homes.Store(new(f.core.Homes()))
-		f.setInFleet(len(after) > 0 || f.apart.Load() || successor)
+		f.router.Logs.SetInFleet(len(after) > 0 || f.apart.Load() || successor)
 		f.linked.Store(len(after) > 0)
 	})
 	return errors.Join(errs...)

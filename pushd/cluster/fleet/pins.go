@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
+	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 )
 
 // A gateway subscribes to a pinned name twice: in its region, and in the common partition. So no message is
@@ -33,19 +34,6 @@ func (f *Fleet) NameOf(group bool, name []byte) partition.Name {
 func (f *Fleet) userName(user string) partition.Name   { return f.NameOf(false, []byte(user)) }
 func (f *Fleet) groupName(group string) partition.Name { return f.NameOf(true, []byte(group)) }
 
-// subscription is the hashes of a name. The second is 0 without a pin.
-type subscription [2]partition.Name
-
-func (f *Fleet) subscriptionOf(group bool, name []byte) subscription {
-	return subscription{partition.NameOf(group, name), f.currentPins().Pinned(group, name)}
-}
-
-func (s subscription) each(do func(partition.Name)) {
-	if do(s[0]); s[1] != 0 {
-		do(s[1])
-	}
-}
-
 // SetPins names this node's region, all regions by number, and the pinned prefixes.
 func (f *Fleet) SetPins(own string, all []string, pins partition.Pins) {
 	f.mu.Lock()
@@ -72,20 +60,16 @@ func (f *Fleet) SetPins(own string, all []string, pins partition.Pins) {
 
 func (f *Fleet) resubscribe(old, pins partition.Pins) {
 	f.regions.unconfirmed = map[partition.ID]partition.Name{}
-	update := func(group bool, name []byte) {
-		was, is := old.Pinned(group, name), pins.Pinned(group, name)
+	f.router.Names(func(name recent.Name) {
+		was, is := old.Pinned(!name.IsUser, []byte(name.Text)), pins.Pinned(!name.IsUser, []byte(name.Text))
 		if was != is && was != 0 {
 			f.core.Unsubscribe(was)
 		}
 		if was != is && is != 0 {
-			f.core.Subscribe(is)
+			f.updateSubscription(name)
 			f.regions.unconfirmed[is.Partition()] = is
 		}
-	}
-	f.router.Names(update)
-	for group := range f.lingering.since {
-		update(true, []byte(group))
-	}
+	})
 }
 
 // AwaitPins returns when the owners have confirmed the subscriptions for the latest pin, or ctx is done.

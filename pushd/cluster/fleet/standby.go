@@ -2,85 +2,91 @@ package fleet
 
 import (
 	"context"
+	"slices"
 	"time"
 
+	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
-	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
-	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
-	"github.com/pushfleet/pushfleet/pushd/memory/slab"
+	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 )
 
-// standby connects the node's replay logs to their second copies; routing/standby.go describes those. It implements
-// router.Standby and routing.HoldingHost.
+// standby passes the offers of other nodes on to this node's logs. It implements routing.HoldingHost.
 type standby struct{ *Fleet }
 
-// logChange is a call of router.Standby that waits for the fleet's lock.
-type logChange struct {
-	group, ended bool
-	name         string
-	position     uint64
-}
-
-// setInFleet says whether other nodes may have messages for this node's users and groups.
-func (f *Fleet) setInFleet(inFleet bool) {
-	if inFleet {
-		f.router.SetStandby(standby{f})
-	} else {
-		f.router.SetStandby(nil)
+// Offer is described at recent.Peers.
+func (f *Fleet) Offer(name recent.Name, at recent.Position) {
+	if f.Knobs.ReplayTTL.Get() > 0 {
+		f.noteOffer(f.offerOf(routing.OfferHold, name, at))
 	}
 }
 
-func (s standby) note(c logChange) {
-	s.changes.mu.Lock()
-	defer s.changes.mu.Unlock()
-	s.changes.logs = append(s.changes.logs, c)
+// Withdraw is described at recent.Peers.
+func (f *Fleet) Withdraw(name recent.Name) { f.noteOffer(f.offerOf(routing.OfferRelease, name, 0)) }
+
+func (f *Fleet) offerOf(kind routing.OfferKind, name recent.Name, at recent.Position) routing.Offer {
+	return routing.Offer{Kind: kind, Name: f.hashOf(name), Text: name.Text, Position: uint64(at)}
 }
 
-func (s standby) Renumbered(group bool, name string) { s.note(logChange{group: group, name: name}) }
-
-func (s standby) Ended(group bool, name string, position uint64) {
-	s.note(logChange{group: group, ended: true, name: name, position: position})
+func (f *Fleet) noteOffer(o routing.Offer) {
+	f.changes.mu.Lock()
+	defer f.changes.mu.Unlock()
+	f.changes.offers = append(f.changes.offers, o)
 }
 
-func (s standby) Erase(user string) { s.do(func() { s.core.DropHeld(s.userName(user)) }) }
-
-func (s standby) HoldLimits() routing.HoldLimits {
-	k := s.router.Knobs()
-	return routing.HoldLimits{TTL: k.ReplayTTL.Get(), UserMessages: int(k.ReplayMessages.Get()), GroupMessages: int(k.LogMessages.Get()),
-		Bytes: int(s.router.ReplayBytes()), PositionTTL: k.PositionTTL.Get(), PositionBytes: int(k.PositionBytes.Get()),
-		CopyBytes: int(s.answerMax())}
-}
-
-func (s standby) Identify(body []byte) (step, id uint64) {
-	mark, id := s.gateway.Identify(body)
-	return cursor.Step(mark), id
-}
-
-func (f *Fleet) applyLogChange(c logChange) {
-	name := f.NameOf(c.group, []byte(c.name))
-	switch {
-	case c.ended:
-		f.core.EndOffer(name, f.logPosition(c.position))
-	case f.Knobs.ReplayTTL.Get() > 0:
-		f.core.Offer(name, c.name)
-	}
-}
-
-func (f *Fleet) logPosition(sum uint64) routing.LogPosition {
-	return routing.LogPosition{Sum: sum, Broadcasts: f.router.Activity.EverSent(grouplog.Broadcasts)}
-}
-
-func (s standby) ReadLog(t routing.Ticket, group bool, name string, copied *routing.LogCopy) {
-	s.respond(t, func() []byte {
-		sum, ok := s.router.Recent(group, name, func(msg slab.Ref, step, mark uint64) bool {
-			return copied.Add(step, func() ([]byte, time.Duration) { return s.gateway.Describe(msg, name, mark) })
-		})
-		if !ok {
-			return nil
+func (s standby) Offered(gateway int, offers []routing.Offer) {
+	s.accepting.Add(1)
+	s.gateway.Add(func() {
+		defer s.accepting.Add(-1)
+		for _, o := range offers {
+			name, at := recent.Name{IsUser: o.Name.IsUser(), Text: o.Text}, recent.Position(o.Position)
+			switch o.Kind {
+			case routing.OfferHold:
+				s.router.Logs.Hold(name, at, recent.Holder(gateway))
+			case routing.OfferRelease:
+				s.router.Logs.Of(name).Release(recent.Holder(gateway))
+			case routing.OfferPass:
+				s.router.Logs.Inherit(name, at)
+			}
 		}
-		return copied.EndAt(s.logPosition(sum))
 	})
+}
+
+func (s standby) Abandon(gateway int, names func(partition.Name) bool) {
+	s.gateway.Add(func() {
+		s.router.Logs.Abandon(recent.Holder(gateway), func(name recent.Name) bool { return names(s.hashOf(name)) })
+	})
+}
+
+// LoseHeld gives a gap only to the receivers that have meanwhile come to rely on a log.
+func (s standby) LoseHeld(names func(partition.Name) bool) {
+	s.gateway.Add(func() {
+		inUse := map[partition.Name]bool{}
+		s.router.Logs.Each(func(log recent.Log) {
+			if status := log.Status(); status.Exists && names(s.hashOf(status.Name)) {
+				if log.Interrupt(); log.Status().Used {
+					inUse[s.hashOf(status.Name)] = true
+				}
+			}
+		})
+		if len(inUse) > 0 {
+			s.gateway.Gap(func(name partition.Name) bool { return inUse[name] })
+		}
+	})
+}
+
+func (s standby) Repeated(bodies [][]byte) { s.gateway.Add(func() { s.gateway.CheckRepeats(bodies) }) }
+
+func (s standby) Copying() bool { return s.accepting.Load() > 0 || s.router.Logs.Copying() }
+
+// TrustsHeld is described at recent.Peers. It turns false by itself if the process stalls.
+func (f *Fleet) TrustsHeld() bool { return int64(f.now()) < f.trustsUntil.Load() }
+
+func (f *Fleet) noteTrust() {
+	until := time.Duration(0)
+	if f.core.TrustsHeld() {
+		until = f.now() + f.Knobs.Silence.Get()
+	}
+	f.trustsUntil.Store(int64(until))
 }
 
 // offerIfDue offers the logs that have a new standby, or that their standby has lost. The fleet's lock is held.
@@ -92,15 +98,24 @@ func (f *Fleet) offerIfDue() {
 	f.offering.Add(1)
 	f.after(0, func() {
 		defer f.offering.Add(-1)
-		if !f.gateway.Begin() {
-			return
-		}
-		defer f.gateway.End()
-		f.router.EachLog(func(group bool, name []byte) {
-			if due(f.NameOf(group, name)) {
-				standby{f}.Renumbered(group, string(name))
+		f.eachLog(func(s recent.Status) {
+			if s.Active && due(f.hashOf(s.Name)) {
+				f.Offer(s.Name, s.Position)
 			}
 		})
+	})
+}
+
+// eachLog calls do with the logs that have positions.
+func (f *Fleet) eachLog(do func(recent.Status)) {
+	if !f.gateway.Begin() {
+		return
+	}
+	defer f.gateway.End()
+	f.router.Logs.Each(func(log recent.Log) {
+		if s := log.Status(); s.Agreed {
+			do(s)
+		}
 	})
 }
 
@@ -110,51 +125,41 @@ func (f *Fleet) HasStandbys() bool { return len(f.successors()) > 0 }
 // PassOn waits until other nodes hold this node's logs, and the logs that only this node holds for others.
 // It returns false if ctx has ended before.
 func (f *Fleet) PassOn(ctx context.Context) bool {
-	var passed func() bool
-	f.do(func() { passed = f.passOn() })
+	passed := f.passOn()
 	return passed == nil || f.await(ctx, passed)
 }
 
-// passOn returns the condition of PassOn. Both need the fleet's lock.
+// passOn returns the condition of PassOn, which needs the fleet's lock.
 func (f *Fleet) passOn() (passed func() bool) {
-	done := f.core.PassOn()
-	return func() bool {
-		if f.offering.Load() > 0 {
-			return false
+	var live []recent.Holder
+	f.do(func() {
+		for _, gateway := range f.core.LiveGateways() {
+			live = append(live, recent.Holder(gateway))
 		}
-		f.applyChanges() // the offers of a round that has just ended
-		return done()
-	}
+	})
+	var orphans []routing.Offer
+	f.eachLog(func(s recent.Status) {
+		if !s.Active && !slices.ContainsFunc(live, s.IsHeldFor) {
+			orphans = append(orphans, f.offerOf(routing.OfferPass, s.Name, s.Position))
+		}
+	})
+	f.do(func() {
+		done := f.core.PassOn(orphans)
+		passed = func() bool {
+			if f.offering.Load() > 0 {
+				return false
+			}
+			f.applyChanges() // the offers of a round that has just ended
+			return done()
+		}
+	})
+	return passed
 }
 
-// StandbyOf returns the node that holds the second copy of a user's replay buffer, or "".
+// StandbyOf returns the node that holds the second copy of a user's log, or "".
 func (f *Fleet) StandbyOf(user string) (node string) {
 	if f.linked.Load() {
 		f.do(func() { node = f.core.StandbyOf(f.userName(user)) })
 	}
 	return node
-}
-
-// heldSnapshot returns nil if a log lacks the position of a request.
-func (f *Fleet) heldSnapshot(q *replay.Request, held routing.Held) *replay.Snapshot {
-	messages := make([]replay.HeldMessage, len(held.Messages))
-	for i, m := range held.Messages {
-		messages[i].Mark, _ = f.gateway.Identify(m.Body)
-		messages[i].Restore = func() slab.Ref { return f.gateway.Restore(m.Body, f.now()-m.At, q.User, "") }
-	}
-	return f.router.SnapshotOfHeld(q, held.Heads, messages, held.Broadcasts)
-}
-
-// heldGroup returns the log that this node holds for a group, or nil. The fleet's lock is held.
-func (f *Fleet) heldGroup(group string) *grouplog.Held {
-	held := f.core.Held(f.groupName(group), "")
-	if held.Heads == nil {
-		return nil
-	}
-	log := &grouplog.Held{Heads: held.Heads, Messages: make([]grouplog.HeldMessage, len(held.Messages))}
-	for i, m := range held.Messages {
-		age := f.now() - m.At
-		log.Messages[i] = grouplog.HeldMessage{Step: m.Step, Age: age, Restore: func() slab.Ref { return f.gateway.Restore(m.Body, age, "", group) }}
-	}
-	return log
 }

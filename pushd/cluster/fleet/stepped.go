@@ -40,23 +40,19 @@ func (s Stepped) SetLinks(links map[string]*link.Link) {
 
 // Step passes the changes of the routing table on to the state machine.
 func (s Stepped) Step() {
-	s.do(func() {
-		s.expireGroups()
-		s.offerIfDue()
-	})
+	s.do(s.offerIfDue)
 }
 
 // Attach is Fleet.Attach for a node that has peers from the start.
 func (s Stepped) Attach(r *router.Router, g Gateway, t *transit.Meter) {
 	s.Fleet.Attach(r, g, t)
 	s.core.SetHolding(standby{s.Fleet})
-	s.setInFleet(true)
+	r.Logs.SetInFleet(true)
 }
 
 // PassOn starts Fleet.PassOn, and returns a function that reports its end.
 func (s Stepped) PassOn() (ended func() bool) {
-	var passed func() bool
-	s.do(func() { passed = s.passOn() })
+	passed := s.passOn()
 	return func() (ended bool) {
 		s.do(func() { ended = passed() })
 		return ended

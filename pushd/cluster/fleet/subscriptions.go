@@ -2,50 +2,22 @@ package fleet
 
 import (
 	"sync"
-	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 	"github.com/pushfleet/pushfleet/pushd/cluster/routing"
-	"github.com/pushfleet/pushfleet/pushd/memory/handover"
+	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 )
 
-// changes collects the users and groups that enter and leave the routing table. The table reports
-// them under its own locks, where the fleet's lock cannot be taken.
+// changes collects the users and groups whose receivers or logs have changed. The router reports them under its own
+// locks, where the fleet's lock cannot be taken.
 type changes struct {
-	mu    sync.Mutex
-	list  []change
-	logs  []logChange
-	turns []userTurn
+	mu     sync.Mutex
+	names  []recent.Name
+	offers []routing.Offer
+	turns  []userTurn
 
 	shares []sharedUsers
 	shared partition.Set // of all calls of Share
-}
-
-type change struct {
-	name  subscription
-	group string // empty for a user
-	known bool
-}
-
-// lingering holds the groups whose last member has left. The node stays subscribed to them for
-// replay.ttl, so that it can tell a returning member whether there was a message.
-type lingering struct {
-	since map[string]time.Duration
-	queue []emptyGroup
-
-	changes handover.Changes // for a successor process
-}
-
-func (l *lingering) remove(group string) {
-	if _, ok := l.since[group]; ok {
-		delete(l.since, group)
-		l.changes.Note(group)
-	}
-}
-
-type emptyGroup struct {
-	name  string
-	since time.Duration
 }
 
 func (f *Fleet) namesOf(users, groups []string) []partition.Name {
@@ -64,82 +36,63 @@ func (f *Fleet) Known(group bool, name []byte, known bool) {
 	if !f.active.Load() {
 		return
 	}
-	c := change{name: f.subscriptionOf(group, name), known: known}
-	if group {
-		c.group = string(name)
-	}
-	f.changes.mu.Lock()
-	f.changes.list = append(f.changes.list, c)
-	f.changes.mu.Unlock()
+	f.Changed(recent.Name{IsUser: !group, Text: string(name)})
 	if group && known { // a login calls Announce, but a follow does not
 		f.wake()
 	}
 }
 
+// Changed is described at recent.Peers.
+func (f *Fleet) Changed(name recent.Name) {
+	f.changes.mu.Lock()
+	defer f.changes.mu.Unlock()
+	if last := len(f.changes.names) - 1; last < 0 || f.changes.names[last] != name {
+		f.changes.names = append(f.changes.names, name)
+	}
+}
+
 func (f *Fleet) applyChanges() {
 	f.changes.mu.Lock()
-	list, turns, shares, logs := f.changes.list, f.changes.turns, f.changes.shares, f.changes.logs
-	f.changes.list, f.changes.turns, f.changes.shares, f.changes.logs = nil, nil, nil, nil
+	names, turns, shares, offers := f.changes.names, f.changes.turns, f.changes.shares, f.changes.offers
+	f.changes.names, f.changes.turns, f.changes.shares, f.changes.offers = nil, nil, nil, nil
 	f.changes.mu.Unlock()
 	for _, c := range shares {
 		f.applyShare(c)
 	}
-	for _, c := range logs {
-		f.applyLogChange(c)
+	for _, o := range offers {
+		f.core.Offer(o)
 	}
 	for _, t := range turns {
 		f.core.SetOnline(t.user, t.online)
 	}
-	for _, c := range list {
-		switch {
-		case c.known:
-			f.lingering.remove(c.group)
-			c.name.each(f.core.Subscribe)
-		case c.group != "":
-			f.linger(c.group)
-		default:
-			c.name.each(f.core.Unsubscribe)
-		}
+	for _, name := range names {
+		f.updateSubscription(name)
 	}
 }
 
-func (f *Fleet) linger(group string) {
-	l, now := &f.lingering, f.now()
-	if l.since == nil {
-		l.since = map[string]time.Duration{}
+// updateSubscription asks for the messages of a name for as long as it has a receiver or a log.
+func (f *Fleet) updateSubscription(name recent.Name) {
+	update := f.core.Unsubscribe
+	switch log := f.router.Logs.Of(name).Status(); {
+	case log.Active || f.router.HasReceivers(name):
+		update = f.core.Subscribe
+	case log.Exists:
+		update = f.core.Hold
 	}
-	l.since[group], l.queue = now, append(l.queue, emptyGroup{group, now})
-	l.changes.Note(group)
-}
-
-func (f *Fleet) expireGroups() {
-	l, before := &f.lingering, f.now()-f.Knobs.ReplayTTL.Get()-routing.TickEvery
-	for ; len(l.queue) > 0 && l.queue[0].since < before; l.queue = l.queue[1:] {
-		if g := l.queue[0]; l.since[g.name] == g.since {
-			l.remove(g.name)
-			f.subscriptionOf(true, []byte(g.name)).each(f.core.Unsubscribe)
-			f.router.Unwatch(g.name)
-		}
+	update(partition.NameOf(!name.IsUser, []byte(name.Text)))
+	if pinned := f.currentPins().Pinned(!name.IsUser, []byte(name.Text)); pinned != 0 {
+		update(pinned)
 	}
 }
 
 // subscribeAll gives a new state machine the names and rooms that the node has.
 func (f *Fleet) subscribeAll() {
-	if f.router.Logs.SetPeers(f); f.inherited == nil {
-		f.router.UnwatchAll()
-	}
+	f.router.Logs.SetPeers(f)
 	for _, record := range f.inherited {
 		_ = f.core.Import(record) // at worst a room reports its members again
 	}
 	f.inherited = nil
-	for group := range f.lingering.since {
-		f.subscriptionOf(true, []byte(group)).each(f.core.Subscribe)
-	}
-	f.router.Names(func(group bool, name []byte) {
-		if f.subscriptionOf(group, name).each(f.core.Subscribe); group {
-			f.lingering.remove(string(name))
-		}
-	})
+	f.router.Names(f.updateSubscription)
 	if f.Online != nil {
 		f.Online.Each(f.core.KnownOnline)
 	}

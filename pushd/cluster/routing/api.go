@@ -1,6 +1,7 @@
 package routing
 
 import (
+	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
@@ -35,7 +36,10 @@ func (n *Node) Known(group, user, info string) { n.gateway.known(group, user, in
 // Subscribe asks for the messages of a user or group.
 func (n *Node) Subscribe(name partition.Name) { n.gateway.subscribe(name) }
 
-// Unsubscribe ends a subscription.
+// Hold is Subscribe for a name that has a log but no receiver; see heldNames. Each of the two undoes the other.
+func (n *Node) Hold(name partition.Name) { n.gateway.hold(name) }
+
+// Unsubscribe undoes Subscribe or Hold.
 func (n *Node) Unsubscribe(name partition.Name) { n.gateway.unsubscribe(name) }
 
 // Await calls done when all further messages to the subscribed names will come to this node, or with
@@ -70,11 +74,6 @@ func (n *Node) Delivered(t Ticket, results []message.Outcome, counts *Counts, ea
 // SteadyFor returns the time since this node last had to repeat a subscription, to a new owner or over a new link.
 func (n *Node) SteadyFor(name partition.Name) time.Duration { return n.gateway.steadyFor(name) }
 
-// LastGroupMessages returns the last known broadcast, followed by the last message for each of some groups.
-func (n *Node) LastGroupMessages(groups []partition.Name) []GroupMessage {
-	return n.gateway.lastGroupMessages(groups)
-}
-
 // SetRegions names this node's region, and all regions that have partitions, by number. The list only grows.
 // The members of a region own its partitions. While none of them can, any member does.
 func (n *Node) SetRegions(own string, regions []string) {
@@ -95,7 +94,7 @@ func (n *Node) Agreed() bool { return n.statuses.agreed() }
 // Recall starts a recall.
 func (n *Node) Recall(c *Recall) { n.recalls.add(c) }
 
-// ReplayRead answers a call of Host.ReadReplay or HoldingHost.ReadLog. buffer is nil if this node does not know the position.
+// ReplayRead answers a call of Host.ReadReplay. buffer is nil if this node has no log.
 func (n *Node) ReplayRead(t Ticket, buffer []byte) { n.recalls.replayRead(t, buffer) }
 
 // SetOnline says that a user has their first connection to this node, or has none any more. It
@@ -110,18 +109,31 @@ func (n *Node) BackUp() (done func() bool) { return n.backups.backUp() }
 func (n *Node) KnownOnline(user string) { n.online.knownOnline(user) }
 
 // SetHolding makes the node a standby for others, and gives its own logs one.
-func (n *Node) SetHolding(host HoldingHost) {
-	n.gateway.held = heldLogs{host: host, messages: map[partition.Name][]HeldMessage{}, expiring: map[time.Duration][]partition.Name{}}
+func (n *Node) SetHolding(host HoldingHost) { n.gateway.held.host, n.holder.logs = host, host }
+
+// Offer passes an offer to the standby of its name.
+func (n *Node) Offer(o Offer) { n.standbys.offer(o) }
+
+// TrustsHeld is false while this node cannot show that it has had all messages for the names of Hold.
+func (n *Node) TrustsHeld() bool {
+	return !n.isolation.awaitsMarkers() && !n.isolation.knowsOfStrangers()
 }
 
-// Offer has the standby copy a name's log, or learn its position again. The standby calls HoldingHost.ReadLog with text.
-func (n *Node) Offer(name partition.Name, text string) { n.standbys.offer(name, text) }
+// LiveGateways returns the numbers that HoldingHost has for the reachable members.
+func (n *Node) LiveGateways() (gateways []int) {
+	for _, s := range n.live.appendExcept(nil, nil) {
+		gateways = append(gateways, int(s))
+	}
+	return gateways
+}
 
 // PassOn prepares for the end of this process; see pass_on.go. Call done repeatedly, until it returns true.
-func (n *Node) PassOn() (done func() bool) { return n.passing.begin() }
+func (n *Node) PassOn(orphans []Offer) (done func() bool) { return n.passing.begin(orphans) }
 
-// EndOffer says that this node no longer has a name's log. The standby keeps its last position.
-func (n *Node) EndOffer(name partition.Name, last LogPosition) { n.standbys.end(name, last) }
+// HasLastRelease reports whether a member runs the release build.Oldest, or did when it was last heard.
+func (n *Node) HasLastRelease() bool {
+	return slices.ContainsFunc(n.sorted, func(p *peer) bool { return p.lastRelease })
+}
 
 // OffersDue returns the names for which Offer must be called again, or nil.
 func (n *Node) OffersDue() func(partition.Name) bool { return n.standbys.takeDue() }
@@ -133,17 +145,3 @@ func (n *Node) StandbyOf(name partition.Name) string {
 	}
 	return ""
 }
-
-// Held returns the log that this node holds for the gateway with an epoch, or for any gateway if that is empty.
-// The result has no heads if there is none, or if this node cannot show that it is complete.
-func (n *Node) Held(name partition.Name, epoch string) Held {
-	if n.gateway.held.count == 0 || n.isolation.awaitsMarkers() || n.isolation.knowsOfStrangers() {
-		return Held{}
-	}
-	held := n.gateway.held.read(name, epoch)
-	held.Broadcasts = held.Broadcasts || n.gateway.lastGroupMessage(partition.Everyone).At != 0
-	return held
-}
-
-// DropHeld forgets the log that this node holds for a name.
-func (n *Node) DropHeld(name partition.Name) { n.gateway.dropHeld(name) }

@@ -78,13 +78,13 @@ func newGateway(w *workload, p *routing.SimProcess) *gateway {
 	g.fleet = fleet.NewStepped(config, p.Node, p.View(), w.Now(), g.after)
 	g.Host = g.fleet.Host
 	messages := must(slab.NewMessages(16<<20, func() int64 { return 16 << 20 }))
-	users := must(router.New(router.Config{Loops: 1, Messages: messages, Knobs: k.router, UsersMax: 1, Epoch: self.Epoch, Known: g.fleet.Known,
+	users := must(router.New(router.Config{Loops: 1, Messages: messages, Knobs: k.router, UsersMax: 1, Known: g.fleet.Known,
 		Nanos: clock.Now, Clock: func() uint32 { return reactor.MS(clock.Now()) }}))
 	users.Logs.SetPeers(g.fleet)
 	g.shared = conn.NewShared(conn.Core{Epoch: self.Epoch, Clock: clock, Router: users, Messages: messages, Knobs: k.conn, QueueKnobs: k.queue, RouterKnobs: k.router})
 	g.shared.Receipts = receipt.NewTable(1024)
 	g.shared.Meters = conn.Meters{Closed: stats.NewClosed(1), Tracer: trace.New()}
-	g.shared.Fleet = conn.Fleet{Others: g.fleet, DedupWindow: k.broker.DedupWindow.Get}
+	g.shared.Fleet = conn.Fleet{Others: g.fleet}
 	g.shared.Store.Inbox = g.inbox
 	g.loop = reactor.NewStepped(reactor.Config{Loops: 1, Clock: clock, Knobs: k.reactor})
 	g.table = must(session.NewTable(g.shared, g.loop.Loop, 64))
@@ -130,7 +130,7 @@ func (g *gateway) Tick() {
 	g.inbox.catchUp()
 	g.ticks++
 	if g.ticks%4 == 0 {
-		g.shared.Router.Expire(reactor.MS(g.shared.Clock.Now()))
+		g.shared.Router.Expire()
 	}
 }
 

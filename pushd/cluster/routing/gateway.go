@@ -18,20 +18,19 @@ type gateway struct {
 	local   map[partition.ID]*subscriptions
 	unsent  []*peer   // owners with subscriptions to send
 	meeting []*waiter // until no member is expected or unmet
-	held    heldLogs
+	held    heldNames
 	repeats repeats
 	lanesAt uint64 // the revision at the last delivery
 
 	arrived   []partition.ID // their moves have ended, but this node does not follow them yet
 	arrivedAt time.Duration  // of the first
 
-	lastToGroup map[partition.ID]GroupMessage  // as far as this node knows
-	troubleAt   map[partition.ID]time.Duration // a loss
-	detours     map[partition.ID]lastArrival   // of messages that may have gone around the owner of a later recall
+	troubleAt map[partition.ID]time.Duration // a loss
+	detours   map[partition.ID]lastArrival   // of messages that may have gone around the owner of a later recall
 
 	gaps
 
-	broadcastCuts lastArrival // see cutsOf
+	cuts map[partition.ID]lastArrival // of recalls
 }
 
 // lastArrival describes the last records of some kind. The zero value stands for none.
@@ -76,26 +75,6 @@ func (gw *gateway) lastDetour(id partition.ID, owner *peer) time.Duration {
 	return gw.detours[id].notFrom(owner)
 }
 
-// GroupMessage describes the last message to any group of a partition.
-type GroupMessage struct {
-	At  time.Duration // 0 if there was none
-	Tag uint64        // the same on all nodes; 0 if the message is not known, or has no place in one order
-}
-
-// Differs reports whether there was a message that a node with the given tag may lack.
-func (m GroupMessage) Differs(tag uint64) bool { return m.At != 0 && (m.Tag == 0 || m.Tag != tag) }
-
-func (gw *gateway) noteGroupMessage(origin uint64, m *Message, now time.Duration) {
-	switch {
-	case m.To == 0:
-		gw.lastToGroup[partition.Everyone] = GroupMessage{At: now}
-	case !m.To.IsUser():
-		gw.lastToGroup[m.To.Partition()] = GroupMessage{now, origin<<32 ^ m.number}
-	}
-}
-
-func (gw *gateway) lastGroupMessage(id partition.ID) GroupMessage { return gw.lastToGroup[id] }
-
 func (gw *gateway) steadyFor(name partition.Name) time.Duration {
 	s := gw.local[name.Partition()]
 	if s == nil || gw.routes.moveOf(name.Partition()) != nil {
@@ -105,13 +84,7 @@ func (gw *gateway) steadyFor(name partition.Name) time.Duration {
 }
 
 // noteTrouble notes that this node may not know all messages of a partition.
-func (gw *gateway) noteTrouble(id partition.ID) {
-	now := gw.host.Now()
-	gw.troubleAt[id] = now
-	if id != partition.Everyone { // every gateway gets a broadcast, so a client's previous gateway knows of it
-		gw.lastToGroup[id] = GroupMessage{At: now}
-	}
-}
+func (gw *gateway) noteTrouble(id partition.ID) { gw.troubleAt[id] = gw.host.Now() }
 
 func (gw *gateway) lastTrouble(id partition.ID) time.Duration {
 	return max(gw.troubleAt[id], gw.troubleAt[partition.Everyone])
@@ -141,7 +114,6 @@ type subscriptions struct {
 	addedAt    time.Duration // of the newest name
 	addedAfter uint64        // the last serial before that
 	followedAt time.Duration // when they were last sent as a whole
-	cuts       lastArrival   // of recalls
 	rooms      map[string]*roomView
 }
 
@@ -161,6 +133,10 @@ func (gw *gateway) dropIfEmpty(id partition.ID) {
 }
 
 func (gw *gateway) subscribe(name partition.Name) {
+	gw.held.remove(name)
+	if name == 0 { // every gateway gets the broadcasts
+		return
+	}
 	id := name.Partition()
 	s := gw.subscriptionsOf(id)
 	if slices.Contains(s.names, name) {
@@ -173,13 +149,6 @@ func (gw *gateway) subscribe(name partition.Name) {
 	if gw.routes.moveOf(id) == nil {
 		s.serial = gw.serial + 1 // the record gets this serial or a later one
 		gw.queueSubscription(name, false)
-	}
-}
-
-// subscribeAsStandby asks for the messages of a name, although it may have no receiver here.
-func (gw *gateway) subscribeAsStandby(name partition.Name) {
-	if name != 0 && !gw.subscribed(name) && gw.routes.moveOf(name.Partition()) == nil {
-		gw.queueSubscription(name, true)
 	}
 }
 
@@ -241,14 +210,20 @@ func (gw *gateway) checkOwner(member string) (confirmed bool) {
 }
 
 func (gw *gateway) unsubscribe(name partition.Name) {
-	id := name.Partition()
-	s := gw.local[id]
-	if s == nil || !slices.Contains(s.names, name) {
-		return
+	if held := gw.held.remove(name); gw.removeName(name) || held {
+		gw.updateOwner(name)
 	}
+}
+
+// removeName reports whether the name had receivers.
+func (gw *gateway) removeName(name partition.Name) bool {
+	if !gw.subscribed(name) {
+		return false
+	}
+	s := gw.local[name.Partition()]
 	s.names = slices.DeleteFunc(s.names, func(other partition.Name) bool { return other == name })
-	gw.dropIfEmpty(id)
-	gw.updateOwner(name)
+	gw.dropIfEmpty(name.Partition())
+	return true
 }
 
 // updateOwner is called when a name has lost its receivers or its held log.
@@ -259,7 +234,7 @@ func (gw *gateway) updateOwner(name partition.Name) {
 	}
 	gw.sendSubscriptions()
 	w := writer{kindUnsubscribe}
-	if len(gw.held.of(name)) > 0 {
+	if gw.held.has(name) {
 		w[0] = kindOnlyHeld
 	}
 	w.hash(uint64(name))
@@ -275,7 +250,7 @@ func (gw *gateway) follow(owner *peer, ids []partition.ID) {
 		w.uint(owner.followed)
 		var onlyHeld []partition.Name
 		for ; len(ids) > 0 && len(w) < batchBytes; ids = ids[1:] {
-			held := slices.DeleteFunc(gw.held.names(ids[0]), gw.subscribed)
+			held := slices.Clone(gw.held.byPartition[ids[0]])
 			onlyHeld = append(onlyHeld, held...)
 			w.partition(ids[0])
 			gw.local[ids[0]].write(&w, held, gw.host.Now())
@@ -406,29 +381,17 @@ func (gw *gateway) expire(now, silence time.Duration) {
 	}
 }
 
-// noteConfirmed reads the rest of a confirm record.
-func (gw *gateway) noteConfirmed(from *peer, serial uint64, r *reader) {
-	from.confirmed = max(from.confirmed, serial)
-	for r.More() {
-		id, last := r.partition(), GroupMessage{At: max(1, gw.host.Now()-r.age()), Tag: r.Uint()}
-		if last.At > gw.lastToGroup[id].At {
-			gw.lastToGroup[id] = last
-		}
-	}
-}
-
 func (gw *gateway) onDeliver(from *peer, b *Batch) {
 	t, now := Ticket{Source: Source{b.origin == gw.origin, b.Itemized, b.sent, b.routed}, from: from, serial: b.Serial, patient: b.Patient}, gw.host.Now()
 	t.Lane = gw.laneOf(from, b.Messages)
 	messages, seen := b.Messages[:0], gw.repeats.of(b.origin, b.floor, now)
-	var missed markers
+	var doubtful [][]byte
 	for i, m := range b.Messages {
 		if seen.covers(&m) {
-			// A client that has moved here since the first copy may lack the message, but the others must not get it twice.
-			if cuts := gw.cutsOf(m.To); cuts != nil && seen.precedes(&m, *cuts) {
-				missed.addName(m.To, now)
+			// A log that was copied since the first copy may lack the message, but no receiver must get it twice.
+			if cuts, ok := gw.cuts[m.To.Partition()]; ok && seen.precedes(&m, cuts) {
+				doubtful = append(doubtful, m.Body)
 			}
-			gw.checkRepeat(&m)
 			t.skipped = append(t.skipped, skipped{i, gw.resultOfRepeat(&m)})
 			continue
 		}
@@ -436,14 +399,11 @@ func (gw *gateway) onDeliver(from *peer, b *Batch) {
 		if m.rerouted && gw.isDetour(m.To.Partition(), from) {
 			gw.noteDetour(m.To.Partition(), from, now)
 		}
-		gw.noteGroupMessage(b.origin, &m, now)
-		if gw.hold(&m, now) && m.To != 0 && !m.Everywhere && !gw.subscribed(m.To) {
-			t.skipped = append(t.skipped, skipped{i, gw.heldOutcome(m.To, now)})
-			continue
-		}
 		messages = append(messages, m)
 	}
-	gw.applyMarkers(missed)
+	if doubtful != nil && gw.held.host != nil {
+		gw.held.host.Repeated(doubtful)
+	}
 	if len(messages) == 0 && t.Lane != 0 {
 		gw.delivered(t, nil, &Counts{}, nil)
 		return
@@ -452,20 +412,7 @@ func (gw *gateway) onDeliver(from *peer, b *Batch) {
 }
 
 func (gw *gateway) noteCut(name partition.Name, owner *peer) {
-	if cuts := gw.cutsOf(name); cuts != nil {
-		*cuts = cuts.with(owner, gw.host.Now())
-	}
-}
-
-// cutsOf returns the cuts of the recalls in a name's partition, or nil if this node has no receiver there.
-func (gw *gateway) cutsOf(name partition.Name) *lastArrival {
-	if name == 0 {
-		return &gw.broadcastCuts
-	}
-	if s := gw.local[name.Partition()]; s != nil {
-		return &s.cuts
-	}
-	return nil
+	gw.cuts[name.Partition()] = gw.cuts[name.Partition()].with(owner, gw.host.Now())
 }
 
 // laneOf gives the partitions of each owner a lane. A delivery in lane 0 separates the deliveries before a
@@ -510,12 +457,4 @@ func withSkipped[T any](delivered []T, left []skipped, valueOf func(skipped) T) 
 		all, delivered = append(append(all, delivered[:n]...), valueOf(s)), delivered[n:]
 	}
 	return append(all, delivered...)
-}
-
-func (gw *gateway) lastGroupMessages(groups []partition.Name) []GroupMessage {
-	all := []GroupMessage{gw.lastToGroup[partition.Everyone]}
-	for _, name := range groups {
-		all = append(all, gw.lastToGroup[name.Partition()])
-	}
-	return all
 }

@@ -10,10 +10,11 @@ import (
 
 // greeting is the state of the hello records between this node and a member.
 type greeting struct {
-	greeted    bool          // its hello has arrived, and has stated its epoch: the keepers may be down
-	tooOld     error         // set if its last hello was that of a release before build.Oldest
-	unmet      bool          // it may still rely on the subscriptions of this node's previous process
-	upgradedAt time.Duration // when its successor process responded
+	greeted     bool          // its hello has arrived, and has stated its epoch: the keepers may be down
+	tooOld      error         // set if its last hello was that of a release before build.Oldest
+	lastRelease bool          // it runs the release build.Oldest
+	unmet       bool          // it may still rely on the subscriptions of this node's previous process
+	upgradedAt  time.Duration // when its successor process responded
 
 	firstHello, helloSent, helloReceived uint64 // serials
 }
@@ -26,6 +27,7 @@ type hello struct {
 	outnumbered bool   // see peer
 	shared      []byte // a partition.Set
 	release     string // a build.Version
+	hasRelease  bool   // release 0.9.0 does not state it
 }
 
 // helloFlags is the number of flags that are always set. Release 0.9.0 reads them by position, and ends its hello with them.
@@ -44,7 +46,7 @@ func readHello(r *reader, now time.Duration) hello {
 	}
 	h.release = "0.9.0"
 	if r.More() {
-		h.release = r.Text()
+		h.release, h.hasRelease = r.Text(), true
 	}
 	return h
 }
@@ -85,6 +87,10 @@ func (n *Node) onHello(from *peer, r *reader) {
 		n.shutOut(from)
 		return
 	}
+	if last := !h.hasRelease; last != from.lastRelease {
+		from.lastRelease = last
+		n.revision++
+	}
 	n.isolation.noticeAbsence()
 	failed := h.outage.failedAt != 0
 	if failed && h.epoch == from.Epoch {
@@ -103,12 +109,12 @@ func (n *Node) onHello(from *peer, r *reader) {
 	n.owner.forgetGateway(from)
 	n.backups.orphan(from.Name)
 	n.standbys.restartAt(from)
-	n.holder.restartAt(hashEpoch(from.Epoch))
+	n.holder.restartAt(from.slot)
 	from.helloReceived = h.serial
 	n.view.SetLeft(from.state, false)
 	n.classify(from)
 	n.losses.sendMarkers(from)
-	n.owner.confirm(from, h.serial, nil)
+	n.owner.confirm(from, h.serial)
 
 	// Answers, confirmations and subscriptions from the member may be lost.
 	if failed && !from.state.Down() {
@@ -129,7 +135,7 @@ func (n *Node) onConfirm(from *peer, r *reader) {
 	if serial > n.serial || serial < n.firstSerial { // meant for this node's previous process
 		return
 	}
-	n.gateway.noteConfirmed(from, serial, r)
+	from.confirmed = max(from.confirmed, serial)
 	from.confirmMarkers(serial)
 	if from.firstHello != 0 && serial >= from.firstHello {
 		n.setUnmet(from, false)

@@ -30,8 +30,8 @@
 //   - sharing.go announces the users who share a connection, so that pipelined messages to other users need not wait.
 //   - pace.go collects changes of membership, for up to 1.5 s above ten nodes.
 //   - agreement.go and status.go agree on owners while the members' lists differ.
-//   - recall.go, repeats.go and replay/imported.go fetch a replay buffer at one point in the user's order.
-//   - standby.go, holder.go and held.go keep a second copy of each replay log, and pass_on.go empties a node that leaves.
+//   - recall.go and repeats.go let a gateway read the others' logs at one point in a name's order.
+//   - standby.go, holder.go and held.go arrange a second copy of each log, and pass_on.go empties a node that leaves.
 //   - online.go and backup.go generate the fleet-wide online events.
 //   - presence.go merges the member lists, of which each gateway keeps a copy (package roster).
 package routing
@@ -75,7 +75,7 @@ type Host interface {
 	// Online reports that a user has come online in the fleet, or gone offline. It may be repeated.
 	// Of two reports about a user, the later one has the higher order, as far as wall clocks agree.
 	Online(user string, online bool, order uint64)
-	// ReadReplay copies a user's replay buffer for another gateway, and leads to a call of Node.ReplayRead.
+	// ReadReplay answers the query of another gateway's Recall, and leads to a call of Node.ReplayRead.
 	ReadReplay(t Ticket, query []byte)
 }
 
@@ -131,15 +131,16 @@ func New(name, epoch string, seed uint64, v *view.View, host Host) *Node {
 	n.backups = backups{peers: ps, online: &n.online, copies: map[string]*userCopy{}}
 	n.online = onlineUsers{peers: ps, gateway: &n.gateway, requests: &n.requests, routes: &n.routes,
 		online: map[string]struct{}{}, turns: map[string]*turn{}}
-	n.passing = passing{peers: ps, standbys: &n.standbys, gateway: &n.gateway, requests: &n.requests}
+	n.passing = passing{peers: ps, standbys: &n.standbys, requests: &n.requests}
 	n.standbys = standbys{peers: ps, routes: &n.routes, statuses: &n.statuses}
-	n.holder = holder{peers: ps, gateway: &n.gateway, recalls: &n.recalls, queued: map[offerID]bool{}, asking: map[offerKey]*offer{}, offered: map[uint32]bool{}}
+	n.holder = holder{peers: ps, offered: map[slot]string{}}
 	n.recalls = recalls{peers: ps, isolation: &n.isolation, gateway: &n.gateway, requests: &n.requests, routes: &n.routes,
 		active: map[uint64]*Recall{}, uncut: map[partition.Name][]*Recall{}}
 	n.isolation = isolation{peers: ps, gateway: &n.gateway, routes: &n.routes}
 	n.losses = losses{peers: ps, gateway: &n.gateway, inherited: map[string]peerLosses{}}
 	n.gateway = gateway{peers: ps, routes: &n.routes, repeats: repeats{}, local: map[partition.ID]*subscriptions{},
-		lastToGroup: map[partition.ID]GroupMessage{}, troubleAt: map[partition.ID]time.Duration{}, detours: map[partition.ID]lastArrival{}}
+		held: heldNames{byPartition: map[partition.ID][]partition.Name{}}, cuts: map[partition.ID]lastArrival{},
+		troubleAt: map[partition.ID]time.Duration{}, detours: map[partition.ID]lastArrival{}}
 	n.requests = requests{peers: ps, routes: &n.routes, open: map[uint64]*request{}}
 	n.ids = recentIDs{peers: ps, routes: &n.routes, seen: map[uint64]struct{}{}}
 	n.routes = routes{peers: ps, statuses: &n.statuses, owners: make([]slot, partition.Count)}

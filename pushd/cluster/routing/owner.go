@@ -134,7 +134,7 @@ func (ow *owner) onFollow(from *peer, r *reader) {
 		}
 	}
 	ow.resumePostponed()
-	ow.confirm(from, serial, nil)
+	ow.confirm(from, serial)
 }
 
 func (ow *owner) onUnfollow(from *peer, r *reader) {
@@ -142,7 +142,7 @@ func (ow *owner) onUnfollow(from *peer, r *reader) {
 	for r.More() {
 		ow.unfollow(r.partition(), from)
 	}
-	ow.confirm(from, serial, nil)
+	ow.confirm(from, serial)
 }
 
 func (ow *owner) unfollow(id partition.ID, gateway *peer) {
@@ -175,17 +175,13 @@ func (ow *owner) forgetGateway(gateway *peer) {
 
 func (ow *owner) onSubscribe(from *peer, r *reader) {
 	serial := r.Uint()
-	var groups []partition.ID
 	for r.More() {
 		name := r.name()
 		if p := ow.part(name.Partition()); p != nil && p.followers.has(from.slot) {
 			p.subscribe(name, from.slot)
 		}
-		if !name.IsUser() {
-			groups = append(groups, name.Partition())
-		}
 	}
-	ow.confirm(from, serial, groups)
+	ow.confirm(from, serial)
 }
 
 func (ow *owner) onUnsubscribe(from *peer, r *reader) {
@@ -213,18 +209,10 @@ func (ow *owner) subscriber(name partition.Name, gateway *peer) *subscriber {
 	return nil
 }
 
-// confirm tells a gateway that its records up to serial are in effect, and when messages last went
-// to the groups of some partitions.
-func (ow *owner) confirm(to *peer, serial uint64, groups []partition.ID) {
+// confirm tells a gateway that its records up to serial are in effect.
+func (ow *owner) confirm(to *peer, serial uint64) {
 	w := writer{kindConfirm}
 	w.uint(serial)
-	for _, id := range groups {
-		if last := ow.gateway.lastGroupMessage(id); last.At != 0 {
-			w.partition(id)
-			w.age(ow.host.Now() - last.At)
-			w.uint(last.Tag)
-		}
-	}
 	ow.send(to, w, true)
 }
 
@@ -272,7 +260,6 @@ func (ow *owner) fanOut(f *fanOut) {
 			continue
 		}
 		ow.routed++
-		ow.gateway.noteGroupMessage(f.batch.origin, m, now)
 		for _, s := range ow.targetsOf(m, trusting, now) {
 			out.add(ow.bySlot[s], i)
 		}

@@ -1,18 +1,14 @@
 package routing
 
 import (
-	"cmp"
 	"slices"
-
-	"github.com/pushfleet/pushfleet/pushd/cluster/partition"
 )
 
 // passing prepares for the end of the process. Its own logs have standbys already, so it only waits for the last offers.
-// But it may be the only holder of a log that has ended, or whose gateway has. It offers those like its own.
+// But it may be the only holder of a log that is idle, or whose gateway has failed. It offers those like its own.
 type passing struct {
 	*peers
 	standbys *standbys
-	gateway  *gateway
 	requests *requests
 }
 
@@ -22,8 +18,7 @@ const (
 )
 
 // begin returns a function that does the next step. A round ends when every standby has answered a fence.
-func (ps *passing) begin() (done func() bool) {
-	names := ps.orphans()
+func (ps *passing) begin(orphans []Offer) (done func() bool) {
 	var sent, waiting, failures int
 	var begun, failed bool
 	return func() bool {
@@ -42,14 +37,14 @@ func (ps *passing) begin() (done func() bool) {
 			return false
 		}
 		if begun {
-			names = names[sent:]
-			if len(names) == 0 {
+			orphans = orphans[sent:]
+			if len(orphans) == 0 {
 				return true
 			}
 		}
-		begun, sent = true, min(len(names), passedPerRound)
-		for _, name := range names[:sent] {
-			ps.standbys.beginEntry(offerPass, name)
+		begun, sent = true, min(len(orphans), passedPerRound)
+		for _, o := range orphans[:sent] {
+			ps.standbys.offer(o)
 		}
 		for _, p := range ps.sorted {
 			if ps.live.has(p.slot) && slices.Contains(ps.standbys.byPartition, p) {
@@ -69,27 +64,4 @@ func (ps *passing) sendFence(p *peer, done func(*Answer)) {
 	w := writer{kindFence}
 	w.uint(ps.requests.ask(p, nil, done))
 	ps.send(p, w, true)
-}
-
-// orphans returns the names with a copy that no gateway will offer again. Those that have ended last come first,
-// because their clients are the most likely to return.
-func (ps *passing) orphans() (names []partition.Name) {
-	members := map[uint32]bool{}
-	for _, p := range ps.sorted {
-		members[hashEpoch(p.Epoch)] = ps.live.has(p.slot)
-	}
-	var orphans []heldCopy
-	for _, copies := range ps.gateway.held.copies.values {
-		for _, c := range copies {
-			again := len(orphans) > 0 && orphans[len(orphans)-1].name == c.name
-			if !again && (c.state == copyEnded || c.state == copyAbandoned && !members[c.gateway]) {
-				orphans = append(orphans, c)
-			}
-		}
-	}
-	slices.SortStableFunc(orphans, func(a, b heldCopy) int { return cmp.Compare(b.endedAt, a.endedAt) })
-	for _, c := range orphans {
-		names = append(names, c.name)
-	}
-	return names
 }

@@ -8,25 +8,23 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
 
-// Recall fetches a user's replay buffer from the gateway that a client comes from. The request
-// passes through the user's owner, which puts it at one point in the order of the user's messages:
-// the old gateway has all messages before that point, and the new gateway gets all after it.
-// For a group or for everyone, it asks the gateways about their logs in the same way.
+// Recall asks the other gateways of a name about their logs. The request passes through the name's owner, which puts it
+// at one point in the order of the name's messages: the other gateways have all messages before that point, and this
+// gateway gets all after it.
 type Recall struct {
-	Name  partition.Name // subscribed by this node
-	Epoch string         // of the client's position
-	Query []byte         // for Host.ReadReplay on the other gateways; must not begin with 0
+	Name  partition.Name // subscribed or held by this node
+	Epoch string         // of the only gateway to ask, if that has the name; may be empty
+	Query []byte         // for Host.ReadReplay on the other gateways
 
 	// Cut is called at that point. It is called again if the request is repeated.
 	Cut func()
-	// Done receives the buffers. If exact is false, messages may be missing from both gateways.
-	Done func(buffers [][]byte, exact bool)
+	// Done receives the answers. If exact is false, messages may be missing from both gateways.
+	Done func(answers [][]byte, exact bool)
 
-	lost       time.Duration // the longest wait for a node that has failed, which does not count against the recall
-	forStandby bool          // no client depends on the cut
-	began      time.Duration
-	owner      *peer // of the current request
-	overtaken  bool  // see noteDelivery
+	lost      time.Duration // the longest wait for a node that has failed, which does not count against the recall
+	began     time.Duration
+	owner     *peer // of the current request
+	overtaken bool  // see noteDelivery
 }
 
 type recalls struct {
@@ -58,13 +56,11 @@ func (rc *recalls) add(c *Recall) {
 	rc.start()
 }
 
-func (rc *recalls) hasWaiting() bool { return len(rc.queued)+len(rc.postponed) > 0 }
-
 func (rc *recalls) start() {
 	for len(rc.queued) > 0 && len(rc.active) < recallsMax {
 		c := rc.queued[0]
 		rc.queued = rc.queued[1:]
-		if id := c.Name.Partition(); rc.routes.moveOf(id) != nil || rc.outwaitsDetours(c) && rc.hadDetour(id, rc.routes.ownerOf(id), rc.host.Now()) {
+		if rc.routes.moveOf(c.Name.Partition()) != nil {
 			rc.retryRecall(c)
 		} else {
 			rc.sendRecall(c)
@@ -95,9 +91,6 @@ func (rc *recalls) insists(c *Recall) bool {
 	return rc.host.Now()-c.began-c.lost <= rc.host.Limits().Silence*3/2
 }
 
-// outwaitsDetours is false for the log of a group, which asks again by itself after an inexact result.
-func (rc *recalls) outwaitsDetours(c *Recall) bool { return c.Name.IsUser() && rc.insists(c) }
-
 // hadDetour reports whether a message that went around an owner may still have been on its way to the old gateway at a
 // time. That also happens when a node returns, until all entry nodes have linked to it.
 func (rc *recalls) hadDetour(id partition.ID, owner *peer, at time.Duration) bool {
@@ -113,7 +106,7 @@ func (rc *recalls) sendRecall(c *Recall) {
 		delete(rc.active, serial)
 		rc.removeUncut(c)
 		detour := rc.hadDetour(id, owner, sent)
-		if a == nil || a.result(0) == recallRetry || c.overtaken || detour && rc.outwaitsDetours(c) {
+		if a == nil || a.result(0) == recallRetry || c.overtaken {
 			c.lost = max(c.lost, min(rc.host.Now()-sent, silence))
 			rc.retryRecall(c)
 			return
@@ -138,9 +131,7 @@ func (rc *recalls) sendRecall(c *Recall) {
 func (rc *recalls) onCut(r *reader) {
 	if c := rc.active[r.Uint()]; c != nil {
 		rc.removeUncut(c)
-		if !c.forStandby {
-			rc.gateway.noteCut(c.Name, c.owner)
-		}
+		rc.gateway.noteCut(c.Name, c.owner)
 		c.Cut()
 	}
 }
@@ -180,8 +171,7 @@ func (ow *owner) onRecall(from *peer, r *reader) {
 			worsen(recallRetry)
 		}
 	}
-	// A group has the same positions on all nodes, so a holder that may lack messages counts only if no other holder
-	// has the log. A user's position belongs to the gateway that has issued it.
+	// A name has the same positions on all nodes, so a holder that may lack messages counts only if no other holder has the log.
 	var doubtful [][]byte
 	waiting := 1
 	ow.serving++
@@ -212,7 +202,7 @@ func (ow *owner) onRecall(from *peer, r *reader) {
 			switch {
 			case a == nil: // a gateway that has stopped has passed its buffers on
 				worsen(recallRetry)
-			case a.result(0) == recallInexact && !name.IsUser():
+			case a.result(0) == recallInexact:
 				doubtful = append(doubtful, a.payloads...)
 			default:
 				worsen(a.result(0))
@@ -242,7 +232,7 @@ func (ow *owner) bypassesOwner(name partition.Name) bool {
 	})
 }
 
-// holders returns the gateway that issued a position or, if that is gone, all other subscribers of the user.
+// holders returns the gateway with an epoch or, if that has no subscription, all other subscribers of the name.
 func (ow *owner) holders(name partition.Name, epoch string, except *peer) (all []*peer) {
 	for _, s := range ow.receivers(name) {
 		if p := ow.bySlot[s]; p != except && ow.live.has(s) {

@@ -3,7 +3,7 @@ package routing
 import "errors"
 
 // A record is its kind, followed by the listed values. Numbers are uvarints, names 8 bytes, and a
-// text has its length in front. A receiver skips unknown kinds. The kinds M, G, 1, m and o are retired.
+// text has its length in front. A receiver skips unknown kinds. The kinds M, G, 1, m, o, a and b are retired.
 const (
 	kindHello       byte = 'H' // see hello
 	kindStatus      byte = 'S' // flags, digest of the member list, optionally the members' hashes
@@ -17,7 +17,7 @@ const (
 	kindUnfollow    byte = 'U' // serial, partitions
 	kindSubscribe   byte = 'B' // serial, names
 	kindUnsubscribe byte = 'N' // names
-	kindConfirm     byte = 'K' // serial, then per partition: ID, age and tag of its last group message
+	kindConfirm     byte = 'K' // serial; release 0.9.0 appends more
 	kindPublish     byte = 'P' // serial, flags, origin, the entry node's stamp, messages
 	kindDeliver     byte = 'D' // the same, with the owner's stamp before the messages
 	kindAnswer      byte = 'A' // serial, results, counts, payloads
@@ -30,8 +30,7 @@ const (
 	kindRead        byte = 'W' // serial, query
 	kindTurn        byte = 'E' // serial, a failed gateway and its epoch, pairs of an online name and a change
 	kindBackup      byte = 'Y' // mode, and the values of that mode
-	kindOffer       byte = 'a' // entries for a standby; see offerHold
-	kindNotHeld     byte = 'b' // partitions whose names the gateway must offer again
+	kindOffer       byte = 'g' // entries for a standby; see Offer
 	kindRelieve     byte = 'c' // partitions that have another standby now
 	kindFence       byte = 'f' // serial; is answered when the standby has copied the logs of all earlier offers
 	kindOnlyHeld    byte = 'd' // subscribed names that have no receiver on the sender, which is their standby
@@ -137,8 +136,6 @@ func (n *Node) handle(from *peer, record Record) error {
 		n.backups.onBackup(from, r)
 	case kindOffer:
 		n.holder.onOffer(from, r)
-	case kindNotHeld:
-		n.standbys.onNotHeld(r)
 	case kindRelieve:
 		n.holder.onRelieve(from, r)
 	case kindFence:
@@ -147,11 +144,7 @@ func (n *Node) handle(from *peer, record Record) error {
 		n.owner.onOnlyHeld(from, r)
 	case kindRead:
 		n.gateway.sendGaps()
-		if t, query := (Ticket{from: from, serial: r.Uint()}), r.Bytes(); isCopyQuery(query) {
-			n.holder.onCopyQuery(t, query)
-		} else {
-			n.host.ReadReplay(t, query)
-		}
+		n.host.ReadReplay(Ticket{from: from, serial: r.Uint()}, r.Bytes())
 	}
 	if r.Failed() {
 		return ErrRecord

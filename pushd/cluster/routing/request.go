@@ -59,7 +59,7 @@ type Ticket struct {
 	skipped []skipped
 }
 
-// skipped is a message that was left out, because it is a repeat or only for a held log.
+// skipped is a message that was left out, because it is a repeat.
 type skipped struct {
 	index  int
 	result message.Outcome

@@ -265,7 +265,6 @@ func StandbyBugs() map[string]func(*Node) {
 				p.subscribers = slices.DeleteFunc(p.subscribers, func(s subscriber) bool { return s.onlyHolds })
 			}
 		},
-		"no messages": func(n *Node) { clear(n.gateway.held.messages) },
 	}
 }
 

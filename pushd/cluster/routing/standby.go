@@ -10,10 +10,8 @@ import (
 // A gateway's replay logs end with its process, so another node, the standby, holds a second copy of each.
 // The standby is the name's owner, which gets the messages anyway. If the gateway is the owner, it is the next node.
 //
-// The gateway only offers the name (this file). The standby subscribes to it, and copies the log with a recall (holder.go
-// and log_copy.go). From then on both add the same step for each message (held_messages.go). So no login or delivery waits
-// for the standby. A position is a sum of steps: if the two logs differ, the standby does not know the client's position,
-// and the client gets a gap. The same offer serves a login, and a node that joins, stops, crashes or returns.
+// The gateway only offers the name (this file), and the standby opens a log of its own (holder.go and package recent).
+// The same offer serves a login, and a node that joins, stops, crashes or returns.
 
 // standbys is the gateway's side: it chooses the standby of each partition, and offers it the names.
 type standbys struct {
@@ -37,25 +35,25 @@ const (
 	pauseMax    = time.Minute
 )
 
-// The entries of an offer record.
+// Offer is an entry of an offer record.
+type Offer struct {
+	Kind     OfferKind
+	Name     partition.Name
+	Text     string // of the name
+	Position uint64 // of the gateway's log
+}
+
+// OfferKind says what the standby is to do.
+type OfferKind uint8
+
+// The kinds.
 const (
-	offerHold = iota // name, its text
-	offerEnd         // name, LogPosition
-	offerPass        // name; see pass_on.go
+	OfferHold    OfferKind = iota // copy the log, and keep it for the gateway
+	OfferRelease                  // undo that
+	OfferPass                     // copy the log of a node that stops; see pass_on.go
 )
 
-// LogPosition describes a gateway's log to its standby.
-type LogPosition struct {
-	Sum        uint64 // only the low 32 bits count for a user
-	Broadcasts bool   // the gateway may have had a broadcast
-}
-
-func (p LogPosition) write(w *writer) {
-	w.hash(p.Sum)
-	w.bool(p.Broadcasts)
-}
-
-func readLogPosition(r *reader) LogPosition { return LogPosition{r.Fixed64(), r.Bool()} }
+func readOffer(r *reader) Offer { return Offer{OfferKind(r.Uint()), r.name(), r.Text(), r.Fixed64()} }
 
 func (sb *standbys) of(name partition.Name) *peer {
 	if id := int(name.Partition()); id < len(sb.byPartition) {
@@ -64,34 +62,23 @@ func (sb *standbys) of(name partition.Name) *peer {
 	return nil
 }
 
-func (sb *standbys) offer(name partition.Name, text string) {
-	if p := sb.beginEntry(offerHold, name); p != nil {
-		p.offers.text(text)
-	}
-}
-
-func (sb *standbys) end(name partition.Name, last LogPosition) {
-	if p := sb.beginEntry(offerEnd, name); p != nil {
-		last.write(&p.offers)
-	}
-}
-
-func (sb *standbys) beginEntry(mode uint64, name partition.Name) *peer {
-	p := sb.of(name)
+func (sb *standbys) offer(o Offer) {
+	p := sb.of(o.Name)
 	if p == nil {
-		return nil
+		return
 	}
 	if len(p.offers) >= batchBytes {
 		sb.sendOffers(p)
 	}
 	if p.Link.Full() {
-		sb.offerAgain(name.Partition())
-		return nil
+		sb.offerAgain(o.Name.Partition())
+		return
 	}
-	sb.used[name.Partition()] = true
-	p.offers.uint(mode)
-	p.offers.hash(uint64(name))
-	return p
+	sb.used[o.Name.Partition()] = true
+	p.offers.uint(uint64(o.Kind))
+	p.offers.hash(uint64(o.Name))
+	p.offers.text(o.Text)
+	p.offers.hash(o.Position)
 }
 
 func (sb *standbys) sendOffers(p *peer) {
@@ -132,12 +119,6 @@ func (sb *standbys) restartAt(p *peer) {
 	}
 }
 
-func (sb *standbys) onNotHeld(r *reader) {
-	for r.More() {
-		sb.offerAgain(r.partition())
-	}
-}
-
 func (sb *standbys) takeDue() func(partition.Name) bool {
 	due := sb.due
 	if due == nil || sb.host.Now() < sb.dueAt {
@@ -168,7 +149,7 @@ func (sb *standbys) choose(all bool) {
 	others := make([]bool, len(sb.sorted))
 	var usable set
 	for i, p := range sb.sorted {
-		others[i] = p != sb.self && p.greeted && sb.statuses.eligible(p)
+		others[i] = p != sb.self && p.greeted && !p.lastRelease && sb.statuses.eligible(p)
 		usable.put(p.slot, others[i])
 	}
 	local := rt.residentsAmong(others)

@@ -13,9 +13,8 @@ type Stats struct {
 	Resent   uint64 // messages that this node has sent again as their entry node
 	Markers  int    // names and partitions whose gap waits for an unreachable gateway
 
-	HeldLogs, HeldBytes int  // that this node holds as a standby
-	NoStandby           bool // no other node can hold this node's logs
-	Copying             bool // this node has logs to offer, or to copy as a standby
+	NoStandby bool // no other node can hold this node's logs
+	Copying   bool // this node has logs to offer
 }
 
 // Stats returns the current values.
@@ -25,7 +24,7 @@ func (n *Node) Stats() (s Stats) {
 	n.routes.report(&s)
 	n.losses.report(&s)
 	n.gateway.report(&s)
-	s.NoStandby, s.Copying = n.standbys.lacking(), !n.standbys.steady() || len(n.holder.queue)+len(n.holder.asking) > 0
+	s.NoStandby, s.Copying = n.standbys.lacking(), !n.standbys.steady()
 	return s
 }
 
@@ -62,5 +61,4 @@ func (ls *losses) report(s *Stats) {
 
 func (gw *gateway) report(s *Stats) {
 	s.Losses = gw.reported
-	s.HeldLogs, s.HeldBytes = gw.held.count, gw.held.bytes+gw.held.count*heldCopyBytes
 }

@@ -16,7 +16,7 @@ func (n *Node) Tick() {
 	n.updateOnlineUsers(now)
 	if n.gateway.held.host != nil {
 		n.standbys.tick(now)
-		n.holder.tick(now)
+		n.holder.tick()
 	}
 }
 

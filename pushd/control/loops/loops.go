@@ -155,7 +155,7 @@ func (p *Pool) FlushHistory(ctx context.Context) {
 // Clients returns the number of connections, without back ends and the node's own probe.
 func (p *Pool) Clients() int64 {
 	open := p.Shared.Counts.Open.Load() - p.Shared.Counts.BackEnds.Load()
-	if p.ProbeUser != "" && p.Shared.Router.Knows([]byte(p.ProbeUser)) {
+	if p.ProbeUser != "" && p.Shared.Router.Online([]byte(p.ProbeUser)) {
 		open--
 	}
 	return max(0, open)

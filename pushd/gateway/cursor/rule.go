@@ -27,11 +27,3 @@ func Replay(distance int64) Action {
 	}
 	return Deliver
 }
-
-// Step returns by how much a message advances a position that is a sum. Marks are consecutive numbers, so they are
-// mixed (MurmurHash3's finalizer).
-func Step(mark uint64) uint64 {
-	mark = (mark ^ mark>>33) * 0xff51afd7ed558ccd
-	mark = (mark ^ mark>>33) * 0xc4ceb9fe1a85ec53
-	return mark ^ mark>>33
-}

@@ -22,8 +22,8 @@ const (
 type Item struct {
 	H       push.Handle
 	Msg     slab.Ref
-	Pos     uint32 // position in the user's replay ring, or the router.Place of a message to many; 0 none
-	Skew    uint32 // see replay.Place
+	Pos     uint32 // the low bits of the message's index in the user's log; 0 none
+	Skew    uint32 // turns Pos into the number that clients see
 	Receipt uint32 // who asks what became of it; 0 nobody
 	Kind    uint8
 }

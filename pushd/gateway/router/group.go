@@ -3,13 +3,13 @@ package router
 import (
 	"errors"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/internal/config/knob"
-	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
-	"github.com/pushfleet/pushfleet/pushd/gateway/grouptable"
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/gateway/nametable"
+	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/meter/service"
 )
@@ -35,18 +35,17 @@ func (s *LoopSet) add(loop int) { s[loop>>6] |= 1 << (loop & 63) }
 // The index of a group is not used again before all others were, so that a delivery which is under way when the last
 // member leaves cannot reach another group.
 type Groups struct {
-	Logs     *grouplog.Set
-	Activity *replay.Activity
-	Wanted   service.Wanted
+	Logs   *recent.Set
+	Wanted service.Wanted
 
 	loops int
 	max   *knob.Int
-	table *grouptable.Table
+	table *nametable.Table
 	began time.Time
 	known func(group bool, name []byte, known bool) // see Config
 	turn  func(group bool, name []byte, there bool)
 
-	former formerGroups
+	queued [][queuedBuckets]atomic.Int32 // by loop
 
 	mu        sync.RWMutex
 	byRow     []group
@@ -75,11 +74,12 @@ type tally struct {
 // talliesPerRow reserves address space. A node can have about twice as many connections as rows.
 const talliesPerRow = 8
 
-func (g *Groups) init(table *grouptable.Table, loops int, max *knob.Int) {
+func (g *Groups) init(table *nametable.Table, loops int, max *knob.Int) {
 	g.table, g.loops, g.max, g.began = table, loops, max, time.Now()
-	g.byRow = grouptable.Column[group](table, 1)
-	g.tallies = grouptable.Column[tally](table, talliesPerRow)
-	g.indexes = indexes{rows: grouptable.Column[grouptable.Row](table, 2), mask: 15, groups: g.byRow}
+	g.queued = make([][queuedBuckets]atomic.Int32, loops)
+	g.byRow = nametable.Column[group](table, 1)
+	g.tallies = nametable.Column[tally](table, talliesPerRow)
+	g.indexes = indexes{rows: nametable.Column[nametable.Row](table, 2), mask: 15, groups: g.byRow}
 }
 
 // find returns the record of a group, which has the index 0 if the group has no members. The caller holds the lock.
@@ -124,7 +124,7 @@ func (g *Groups) GroupJoin(name string, loop int) (idx uint32, err error) {
 	if *link == 0 {
 		*link = g.tallyFree.Take(len(g.tallies), func(i uint32) *uint32 { return &g.tallies[i].next })
 		g.tallies[*link] = tally{loop: uint8(loop)}
-		g.Logs.At(row).Joined(loop)
+		g.Logs.Groups.At(row).Joined(loop)
 	}
 	g.tallies[*link].members++
 	e.members++
@@ -132,7 +132,7 @@ func (g *Groups) GroupJoin(name string, loop int) (idx uint32, err error) {
 }
 
 // create returns 0 if the node has too many groups.
-func (g *Groups) create(name string) grouptable.Row {
+func (g *Groups) create(name string) nametable.Row {
 	if g.count >= g.max.Get() {
 		return 0
 	}
@@ -142,7 +142,6 @@ func (g *Groups) create(name string) grouptable.Row {
 	}
 	g.count++
 	g.byRow[row] = group{created: time.Since(g.began), index: g.indexes.add(row, g.count)}
-	g.Activity.Joined(name)
 	g.report(name, true)
 	return row
 }
@@ -182,9 +181,8 @@ func (g *Groups) GroupLeave(idx uint32, loop int) {
 	g.indexes.remove(idx)
 	*e = group{}
 	g.count--
-	g.Logs.At(row).Left()
+	g.Logs.Groups.At(row).Leave()
 	g.report(name, false)
-	g.Activity.Emptied(name)
 	g.table.Release(row)
 }
 
@@ -194,6 +192,7 @@ func (g *Groups) GroupInherited(idx uint32) {
 	defer g.mu.Unlock()
 	if row := g.indexes.row(idx); row != 0 {
 		g.byRow[row].inherited = true
+		g.Logs.Groups.At(row).Enter(true)
 	}
 }
 
@@ -201,7 +200,7 @@ func (g *Groups) GroupInherited(idx uint32) {
 func (g *Groups) GroupIsNewer(name string, age time.Duration) bool {
 	g.mu.RLock()
 	defer g.mu.RUnlock()
-	if name == grouplog.Broadcasts { // its receivers can have any age
+	if name == recent.Broadcasts { // its receivers can have any age
 		return false
 	}
 	e := g.find([]byte(name))

@@ -1,18 +1,18 @@
 package router
 
-import "github.com/pushfleet/pushfleet/pushd/gateway/grouptable"
+import "github.com/pushfleet/pushfleet/pushd/gateway/nametable"
 
 // indexes numbers the groups that have members. The low bits of an index are its place in rows, and a number whose place
 // is taken is skipped. So finding the row of an index needs no search.
 type indexes struct {
-	rows   []grouptable.Row // at most half full; mask says how much is in use
+	rows   []nametable.Row // at most half full; mask says how much is in use
 	mask   uint32
 	last   uint32
 	groups []group // by row
 }
 
 // row returns 0 unless a group with members has the index.
-func (x *indexes) row(index uint32) grouptable.Row {
+func (x *indexes) row(index uint32) nametable.Row {
 	if row := x.rows[index&x.mask]; x.groups[row].index == index {
 		return row
 	}
@@ -20,7 +20,7 @@ func (x *indexes) row(index uint32) grouptable.Row {
 }
 
 // add returns an index for a row. count includes the new group.
-func (x *indexes) add(row grouptable.Row, count int64) uint32 {
+func (x *indexes) add(row nametable.Row, count int64) uint32 {
 	if 2*count > int64(x.mask)+1 {
 		x.grow()
 	}

@@ -20,7 +20,7 @@ func liveHeap() int64 {
 // measures the heap.
 func TestIdleGroupsNeedNoHeap(t *testing.T) {
 	groups := testsize.Pick(1_000_000, 100_000)
-	b := newBench(t, 100, "groups.max", fmt.Sprint(groups))
+	b := newBench(t, 100, "groups.max", fmt.Sprint(groups), "replay.position_ttl", "0s")
 	defer b.close()
 	before := liveHeap()
 	indexes := make([]uint32, groups)
@@ -31,11 +31,11 @@ func TestIdleGroupsNeedNoHeap(t *testing.T) {
 			t.Fatal(err)
 		}
 		indexes[i] = index
-		b.Logs.Open(name).Search(nil, func() {})
+		b.Logs.Groups.Open(name, true)
 	}
 	b.pass(60_000)
 	heap, mapped := (liveHeap()-before)/int64(groups), b.MemoryBytes()/int64(groups)
-	if heap > 8 || mapped > 240 || unsafe.Sizeof(group{}) != 24 {
+	if heap > 8 || mapped > 280 || unsafe.Sizeof(group{}) != 24 {
 		t.Errorf("a group takes %d bytes of heap and %d outside it", heap, mapped)
 	}
 	for i, index := range indexes {
@@ -44,13 +44,15 @@ func TestIdleGroupsNeedNoHeap(t *testing.T) {
 		}
 		b.GroupLeave(index, i%4)
 	}
-	b.pass(60_000)
-	if b.table.Len() != 0 || b.Logs.Len() != 0 || b.tallyFree.Live() != 0 {
-		t.Errorf("%d rows, %d logs and %d tallies are left", b.table.Len(), b.Logs.Len(), b.tallyFree.Live())
+	for range 16 { // each call visits a part of the table
+		b.pass(60_000)
+	}
+	if b.table.Len() != 0 || b.Logs.Groups.Len() != 0 || b.tallyFree.Live() != 0 {
+		t.Errorf("%d rows, %d logs and %d tallies are left", b.table.Len(), b.Logs.Groups.Len(), b.tallyFree.Live())
 	}
 }
 
 func (b *bench) pass(ms uint32) {
 	b.now += ms
-	b.Expire(b.now)
+	b.Expire()
 }

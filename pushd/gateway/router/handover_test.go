@@ -2,9 +2,9 @@ package router
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
@@ -73,6 +73,11 @@ func tell(t *testing.T, old *bench) *telling {
 	return h
 }
 
+func (h *telling) Rest() error {
+	_, err := h.Changes(handover.Unpaced)
+	return err
+}
+
 // settled waits until the heir has heard all, and returns the number of rings in it.
 func (h *telling) settled(t *testing.T, err error) int {
 	t.Helper()
@@ -93,7 +98,7 @@ func TestTellRings(t *testing.T) {
 	name := func(i int) string { return fmt.Sprint("u", i) }
 	links := [users]Link{}
 	for i := range users {
-		links[i] = old.login(t, name(i), uint32(i+1), &replay.Resume{})
+		links[i] = old.login(t, name(i), uint32(i+1), &Resume{})
 		old.publish(name(i), fmt.Sprint("first for ", i), 0)
 	}
 	to := tell(t, old)
@@ -111,23 +116,18 @@ func TestTellRings(t *testing.T) {
 		t.Errorf("%d rings were told in the end, want 1", n)
 	}
 	for i, want := range map[int][]string{7: {"first for 7", "second"}, 8: {"first for 8"}, 9: {"first for 9", "third"}, 10: {"first for 10"}} {
-		q := &replay.Resume{HasPos: true, Epoch: true}
+		q := &Resume{}
 		to.heir.login(t, name(i), uint32(i+1), q)
-		var got []string
-		for _, m := range q.Messages {
-			got = append(got, string(to.heir.msgs.Tail(m.Msg)))
-			to.heir.msgs.Release(m.Msg)
-		}
-		if q.Gap || fmt.Sprint(got) != fmt.Sprint(want) {
-			t.Errorf("%s gets %q from the heir, gap %t; want %q", name(i), got, q.Gap, want)
+		if got, ok := to.heir.replay(q, 0); !ok || !slices.Equal(got, want) {
+			t.Errorf("%s gets %q from the heir, %t; want %q", name(i), got, ok, want)
 		}
 	}
-	if c := to.heir.Counts(); c.Users != 4 || c.Names != users {
+	if c := to.heir.Counts(); c.Users != 4 || to.heir.Logs.Users.Len() != users {
 		t.Errorf("the heir knows %+v", c)
 	}
 	to.End()
-	old.Expire(old.now)
-	if c := old.Counts(); c.Names != users-2 {
+	old.Expire()
+	if c := old.Logs.Users.Len(); c != users-2 {
 		t.Errorf("users who are gone stay when nobody took over: %+v", c)
 	}
 }
@@ -137,53 +137,46 @@ func TestRingsPauseBetweenSlices(t *testing.T) {
 	old := newBench(t, 4000)
 	const users, each = 1000, 3
 	for i := range users {
-		old.login(t, fmt.Sprint("u", i), uint32(i+1), &replay.Resume{})
+		old.login(t, fmt.Sprint("u", i), uint32(i+1), &Resume{})
 		for range each {
 			old.publish(fmt.Sprint("u", i), "text", 0)
 		}
 	}
 	to := tell(t, old)
-	f := func(wantSent int, want handover.Work) {
+	f := func(wantSent int) {
 		t.Helper()
 		var total, most handover.Work
-		sent, all, err := to.Rings(func(w handover.Work) {
+		sent, err := to.Changes(func(w handover.Work) {
 			old.Counts() // takes every lock
 			total, most = total+w, max(most, w)
 		})
-		if got := to.settled(t, err); got != wantSent || sent != wantSent || all != users || total != want || most > 2*handover.WorkSlice {
-			t.Errorf("%d of %d rings sent, %d arrived, work %d and at most %d at once; want %d rings and work %d", sent, all, got, total, most, wantSent, want)
+		if got := to.settled(t, err); got != wantSent || sent != wantSent || total < handover.Work(sent)*handover.WorkChange || most > handover.WorkSlice {
+			t.Errorf("%d logs were sent and %d arrived, with work %d and at most %d at once; want %d logs", sent, got, total, most, wantSent)
 		}
 	}
-	const look, ring = users * handover.WorkLook, handover.WorkChange + each*handover.WorkReference
-	f(users, look+users*(ring+each*handover.WorkMessage))
-	f(0, look)
+	f(users)
+	f(0)
 	old.publish("u7", "more", 0)
-	f(1, look+ring+handover.WorkReference+handover.WorkMessage)
+	f(1)
 }
 
-// The messages that a client has missed on another node last through an upgrade, and are for no other client.
-func TestTellDetours(t *testing.T) {
-	old, other := newFleetBench(t, "here", 4000), newFleetBench(t, "there", 100)
-	other.Drop(h(1), other.login(t, "u", 1, &replay.Resume{}))
-	other.publish("u", "had", 0)
-	other.publish("u", "missed", 0)
-	request, first := &replay.Request{User: "u", Epoch: "there", After: 1}, &replay.Resume{}
-	link := old.login(t, "u", 1, first)
-	old.ResumeFrom(request, transfer(t, other, old, request), first)
-	old.Drop(h(1), link)
-	old.publish("u", "new", 0)
-	to := tell(t, old)
-	to.settled(t, to.HandOver())
-	moved, stayed := &replay.Resume{HasPos: true, Epoch: true, After: first.From().Number()}, &replay.Resume{HasPos: true, Epoch: true}
-	to.heir.login(t, "u", 1, moved)
-	to.heir.login(t, "u", 2, stayed)
-	for q, want := range map[*replay.Resume]string{moved: " missed new", stayed: " new"} {
-		got := ""
-		for _, m := range q.Messages {
-			got += " " + string(to.heir.msgs.Tail(m.Msg))
+// A connection and its user's log can arrive in any order, and the log must not expire under the connection.
+func TestInheritedConnectionKeepsItsLog(t *testing.T) {
+	for _, logFirst := range []bool{false, true} {
+		old := newBench(t, 100, "replay.position_ttl", "0s")
+		old.login(t, "u", 1, &Resume{})
+		old.publish("u", "one", 0)
+		to := tell(t, old)
+		to.heir.BeginTakeOver()
+		if logFirst {
+			to.settled(t, to.Rest())
 		}
-		if q.Gap || got != want {
-			t.Errorf("%q, gap %t; want %q", got, q.Gap, want)
+		head, _ := to.heir.Resume("u", h(1), 0)
+		to.settled(t, to.HandOver())
+		to.heir.EndTakeOver()
+		to.heir.pass(600_000)
+		if log, _ := to.heir.UserLog(h(1), head); !log.Status().Used || log.Len() != 1 {
+			t.Errorf("the log came first: %t; it is now %+v", logFirst, log.Status())
 		}
 	}
 }

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/config/knob"
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
@@ -17,7 +17,7 @@ type Knobs struct {
 	ConnGroupsMax  *knob.Int // per connection
 	PresenceMax    *knob.Int // users of a group
 	Revocations    revocation.Knobs
-	ReplayTTL      *replay.TTL
+	ReplayTTL      *recent.TTL
 	ReplayMessages *knob.Int // per user
 	ReplayBytes    *knob.Int // per node
 	PositionTTL    *knob.Duration
@@ -76,13 +76,13 @@ func NewKnobs(r *knob.Registry) Knobs {
 		RetainBytes: r.Bytes(knob.Spec{Name: "retain.bytes_max", Risk: knob.Low,
 			Help: "Memory limit for retained messages. A retained message is a group's last value, which is kept on every node for new subscribers. Beyond this limit, expired and cleared values are discarded first, and then the oldest values."}, 32<<20, 0, 1<<30),
 		Revocations: revocation.NewKnobs(r),
-		ReplayTTL: &replay.TTL{Duration: r.Duration(knob.Spec{Name: "replay.ttl", Risk: knob.Low,
+		ReplayTTL: &recent.TTL{Duration: r.Duration(knob.Spec{Name: "replay.ttl", Risk: knob.Low,
 			Help: "How long a user's replay buffer is kept after their last connection closes. A group's messages are kept for replay for the same time. While clients wait to log in, the time grows to at most four times this value. A value of 0 turns replay off."},
 			time.Minute, 0, time.Hour)},
 		ReplayMessages: r.Int(knob.Spec{Name: "replay.messages_max", Unit: "messages", Risk: knob.Low,
 			Help: `Number of recent messages that are kept for each user, so that they can be replayed when a client resumes. A client that missed more than this number is notified of the loss with a "gap" frame.`}, 32, 0, 4096),
 		ReplayBytes: r.Bytes(knob.Spec{Name: "replay.bytes_max", Risk: knob.Low,
-			Help: "Memory limit for all replay buffers. Beyond this limit, the least recently used buffers are discarded. The messages that a node holds as the standby of other nodes can take the same amount again."},
+			Help: "Memory limit for all replay buffers. Beyond this limit, the largest buffers lose their oldest messages. In a fleet, the limit is doubled, because a node is also the standby of others."},
 			replayBytesLeast, 0, 64<<30),
 		PositionTTL: r.Duration(knob.Spec{Name: "replay.position_ttl", Risk: knob.Low,
 			Help: `How long the position of a user or group is kept after its replay buffer. A client that returns within this time gets no "gap" frame if it has missed nothing.`},
@@ -93,6 +93,6 @@ func NewKnobs(r *knob.Registry) Knobs {
 		LogMessages: r.Int(knob.Spec{Name: "replay.group_messages_max", Unit: "messages", Risk: knob.Low,
 			Help: `Number of recent messages that are kept for replay in each group with resumable subscriptions. A client that missed more than this number is notified of the loss with a "gap" frame.`}, 1024, 0, 65536),
 		LogBytes: r.Bytes(knob.Spec{Name: "replay.group_bytes_max", Risk: knob.Low,
-			Help: "Memory limit for the replay buffers of all groups. A single group can use at most one eighth of this limit. Beyond the limit, the largest buffers lose their oldest messages."}, replayBytesLeast, 0, 64<<30),
+			Help: "Memory limit for the replay buffers of all groups. A single group can use at most one eighth of this limit. Beyond the limit, the largest buffers lose their oldest messages. In a fleet, the limit is doubled, because a node is also the standby of others."}, replayBytesLeast, 0, 64<<30),
 	}
 }

@@ -2,18 +2,17 @@ package router
 
 import (
 	"github.com/pushfleet/pushfleet/internal/api/push"
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 )
 
 // Login makes user reachable over the connection h, whose list begins with
 // head, and returns the list's new head. Logging in twice changes nothing. A
 // resume that is not nil makes the user resumable and is filled under the same
-// lock: what was published before is in it, what comes after is routed to h.
+// lock: what was published before is in the user's log, what comes after is routed to h.
 // Errors are ErrName, ErrUsers, ErrSessions, revocation.ErrBarred and ErrFull.
 //
 // Only the loop that owns h may call it, as Logout and Drop.
-func (r *Router) Login(user string, h push.Handle, head Link, resume *replay.Resume) (Link, error) {
+func (r *Router) Login(user string, h push.Handle, head Link, resume *Resume) (Link, error) {
 	if head != 0 && resume == nil {
 		return r.LoginFurther(user, h, head)
 	}
@@ -35,7 +34,7 @@ func (r *Router) LoginFurther(user string, h push.Handle, head Link) (Link, erro
 }
 
 // login calls added, unless it is nil, for a new session while its shard is still locked.
-func (r *Router) login(user string, h push.Handle, head Link, resume *replay.Resume, added func(s *shard, u uint32)) (Link, error) {
+func (r *Router) login(user string, h push.Handle, head Link, resume *Resume, added func(s *shard, u uint32)) (Link, error) {
 	if user == "" || len(user) > push.UserIDMax {
 		return head, ErrName
 	}
@@ -49,7 +48,7 @@ func (r *Router) login(user string, h push.Handle, head Link, resume *replay.Res
 	if u != 0 {
 		if again, n := s.holds(u, h); again {
 			if resume != nil {
-				s.ensureBufferLater(u).StartLive(resume)
+				s.openLog(u, user, resume)
 			}
 			return head, nil
 		} else if n >= r.knobs.SessionsMax.Get() {
@@ -62,36 +61,32 @@ func (r *Router) login(user string, h push.Handle, head Link, resume *replay.Res
 	case r.Revocations.BarredFor(user) > 0: // looked at under the lock: who bars a user sees either this or the connection
 		return head, revocation.ErrBarred
 	}
-	head, err := s.login(tag, u, name, h, head, resume)
+	head, u, err := s.login(tag, u, name, h, head)
+	if err == nil && resume != nil {
+		s.openLog(u, user, resume)
+	}
 	if err == nil && added != nil {
-		_, u = s.find(tag, name)
 		added(s, u)
 	}
 	return head, err
 }
 
-func (s *shard) login(tag, u uint32, name []byte, h push.Handle, head Link, resume *replay.Resume) (Link, error) {
+// login adds a session to the user u, whom it creates if that is 0. It returns the user, or 0 with an error.
+func (s *shard) login(tag, u uint32, name []byte, h push.Handle, head Link) (Link, uint32, error) {
 	fresh := u == 0
 	if fresh {
 		if u = s.insert(tag, name); u == 0 {
-			return head, ErrFull
+			return head, 0, ErrFull
 		}
 	}
-	back := !fresh && !s.online(u)
 	l, ok := s.attach(u, h, head)
-	if !ok {
-		if fresh {
-			s.remove(u)
-		}
-		return head, ErrFull
+	if !ok { // a first session needs no link
+		return head, 0, ErrFull
 	}
-	if (fresh || back) && s.r.turn != nil {
+	if fresh && s.r.turn != nil {
 		s.r.turn(false, name, true)
 	}
-	if resume != nil || s.users[u].buffer != 0 {
-		s.ensureBuffer(u).Connect(resume)
-	}
-	return l, nil
+	return l, u, nil
 }
 
 // Logout takes user off the connection and returns the list's new head. ok is
@@ -160,21 +155,20 @@ func (r *Router) end(l Link) {
 	s.end(l, u)
 }
 
-// end removes one session, and its user if nothing keeps it.
+// end removes one session, and its user after the last one.
 func (s *shard) end(l Link, u uint32) {
 	s.detach(l)
-	last := !s.online(u)
-	if last && s.r.turn != nil {
+	if s.online(u) {
+		if !s.r.copying.Load() { // the copy of a connection has no client
+			s.logOf(u).Share()
+		}
+		return
+	}
+	if s.r.turn != nil {
 		s.r.turn(false, s.appendName(nil, &s.users[u]), false)
 	}
-	b, keep := s.bufferOf(u)
-	if keep {
-		b.Disconnect(last)
-		keep = s.r.knobs.ReplayTTL.Get() > 0 || s.r.copying.Load()
-	}
-	if last && !keep {
-		s.remove(u)
-	}
+	s.logOf(u).Leave()
+	s.remove(u)
 }
 
 // walk calls f with each of a connection's users, under the shard's lock, until

@@ -12,7 +12,8 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/internal/config/knob"
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
@@ -27,11 +28,6 @@ type bench struct {
 
 func newBench(t testing.TB, users int, set ...string) *bench {
 	t.Helper()
-	return newFleetBench(t, "", users, set...)
-}
-
-func newFleetBench(t testing.TB, epoch string, users int, set ...string) *bench {
-	t.Helper()
 	b := &bench{reg: knob.NewRegistry(), now: 1}
 	k := NewKnobs(b.reg)
 	for i := 0; i < len(set); i += 2 {
@@ -43,7 +39,7 @@ func newFleetBench(t testing.TB, epoch string, users int, set ...string) *bench 
 	if b.msgs, err = slab.NewMessages(256<<20, func() int64 { return 256 << 20 }); err != nil {
 		t.Fatal(err)
 	}
-	b.Router, err = New(Config{Epoch: epoch, UsersMax: users, Loops: 4, Messages: b.msgs, Knobs: k, Clock: func() uint32 { return b.now }})
+	b.Router, err = New(Config{UsersMax: users, Loops: 4, Messages: b.msgs, Knobs: k, Clock: func() uint32 { return b.now }})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -69,24 +65,34 @@ func (b *bench) publish(user, text string, deadline uint32) ([]push.Handle, uint
 	r := b.message(text, deadline)
 	h, pos, o := b.Route([]byte(user), r, 0, nil)
 	b.msgs.Release(r)
-	return h, pos.Pos, o
+	return h, uint32(pos.Position), o
+}
+
+// replay returns the messages after a position, or false for a gap.
+func (b *bench) replay(q *Resume, after uint32) (texts []string, ok bool) {
+	place, ok := q.Log.Find(recent.Position(after))
+	return texts, ok && q.Log.Read(&place, func(msg slab.Ref, _ recent.Index, _ recent.Position) bool {
+		texts = append(texts, string(b.msgs.Tail(msg)))
+		b.msgs.Release(msg)
+		return true
+	}) == cursor.None
 }
 
 type modelMsg struct {
-	text     string
-	pos      uint32
-	deadline uint32
+	text string
+	pos  uint32
 }
 
 type modelUser struct {
 	sessions  []push.Handle
 	resumable bool
-	since     uint32     // when the last session ended
+	opened    bool       // one of the sessions was resumable
+	since     uint32     // when the last of those sessions ended
 	held      []modelMsg // the newest
 	pos       uint32     // of the newest message, 0 before the first
 }
 
-// model is what the router should be, with maps. Positions of a ring's first
+// model is what the router should be, with maps. Positions of a log's first
 // message are the router's to choose, if only they rise.
 type model struct {
 	*bench
@@ -114,7 +120,7 @@ var modelNames = []string{"a", "bo", "fifteen-bytes-x", "sixteen-bytes-xy", "six
 
 func newModel(tb testing.TB) *model {
 	m := &model{users: map[string]*modelUser{}, conns: map[push.Handle]*modelConn{}, high: map[string]uint32{}}
-	m.bench = newBench(tb, 1000, "replay.ttl", "1s", "replay.messages_max", "3", "user.sessions_max", "3", "conn.users_max", "4")
+	m.bench = newBench(tb, 1000, "replay.ttl", "1s", "replay.position_ttl", "0s", "replay.messages_max", "3", "user.sessions_max", "3", "conn.users_max", "4")
 	for i := range 5 {
 		m.conns[push.MakeHandle(0, uint8(i%2), uint32(i), 1)] = &modelConn{}
 	}
@@ -130,12 +136,9 @@ func (m *model) name(t *rapid.T) string { return rapid.SampledFrom(modelNames).D
 func (m *model) login(t *rapid.T) {
 	h, name := m.handle(t), m.name(t)
 	c, u := m.conns[h], m.users[name]
-	var q *replay.Resume
+	var q *Resume
 	if rapid.Bool().Draw(t, "resume") {
-		q = &replay.Resume{HasPos: rapid.Bool().Draw(t, "ask"), Epoch: rapid.IntRange(0, 4).Draw(t, "epoch") > 0}
-		if u != nil && u.pos > 0 {
-			q.After = u.pos + 1 - uint32(rapid.IntRange(0, min(6, int(u.pos))).Draw(t, "back"))
-		}
+		q = &Resume{}
 	}
 	head, err := m.Login(name, h, c.head, q)
 	want := m.loginError(c, u, name, h)
@@ -160,7 +163,8 @@ func (m *model) login(t *rapid.T) {
 	}
 	if q != nil {
 		u.resumable = true
-		m.checkResume(t, u, q, again)
+		m.checkResume(t, u, q)
+		u.opened = true
 	}
 }
 
@@ -176,39 +180,21 @@ func (m *model) loginError(c *modelConn, u *modelUser, name string, h push.Handl
 	return nil
 }
 
-func (m *model) checkResume(t *rapid.T, u *modelUser, q *replay.Resume, again bool) {
-	if u.pos > 0 && q.Pos != u.pos {
-		t.Fatalf("position %d, want %d", q.Pos, u.pos)
+func (m *model) checkResume(t *rapid.T, u *modelUser, q *Resume) {
+	if _, position, _ := q.Log.Start(q.Place.At); u.pos > 0 && uint32(position) != u.pos {
+		t.Fatalf("position %d, want %d", position, u.pos)
 	}
+	if u.pos == 0 {
+		return
+	}
+	back := rapid.IntRange(-1, min(6, int(u.pos))).Draw(t, "back")
 	var want []string
-	gap := false
-	switch {
-	case again || !q.HasPos:
-	case !q.Epoch || q.After > q.Pos:
-		gap = true
-	default:
-		gap = uint32(len(u.held)) < q.Pos-q.After
-		last := ""
-		for _, e := range u.held {
-			switch {
-			case e.pos <= q.After:
-			case e.deadline != 0 && int32(m.now-e.deadline) >= 0:
-				gap = true
-			default:
-				want, last = append(want, fmt.Sprint(e.pos, e.text)), e.text
-			}
-		}
-		if len(want) > 0 { // it leads past those whose time was up, or their gap would be told twice
-			want[len(want)-1] = fmt.Sprint(q.Pos, last)
-		}
+	for _, e := range u.held[len(u.held)-min(max(0, back), len(u.held)):] {
+		want = append(want, e.text)
 	}
-	var got []string
-	for _, e := range q.Messages {
-		got = append(got, fmt.Sprint(e.Pos, string(m.msgs.Tail(e.Msg))))
-		m.msgs.Release(e.Msg)
-	}
-	if !slices.Equal(got, want) || q.Gap != gap {
-		t.Fatalf("after %d of %d: replayed %q gap %v, want %q gap %v", q.After, q.Pos, got, q.Gap, want, gap)
+	got, ok := m.replay(q, u.pos-uint32(back))
+	if found := back >= 0 && back <= len(u.held); ok != found || ok && !slices.Equal(got, want) {
+		t.Fatalf("%d before %d: replayed %q, %t; want %q, %t", back, u.pos, got, ok, want, found)
 	}
 }
 
@@ -231,7 +217,10 @@ func (m *model) ended(name string, h push.Handle) {
 	if len(u.sessions) > 0 {
 		return
 	}
-	if u.since = m.now; !u.resumable {
+	if u.opened {
+		u.since, u.opened = m.now, false
+	}
+	if !u.resumable {
 		delete(m.users, name)
 	}
 }
@@ -255,11 +244,8 @@ func (m *model) route(t *rapid.T) {
 	name := m.name(t)
 	m.n++
 	e := modelMsg{text: fmt.Sprint("m", m.n)}
-	if rapid.IntRange(0, 3).Draw(t, "ttl") == 0 {
-		e.deadline = m.now + 300
-	}
 	u := m.users[name]
-	handles, pos, o := m.publish(name, e.text, e.deadline)
+	handles, pos, o := m.publish(name, e.text, 0)
 	want := message.Absent
 	switch {
 	case u == nil:
@@ -294,9 +280,12 @@ func (m *model) route(t *rapid.T) {
 
 func (m *model) pass(t *rapid.T) {
 	m.now += uint32(rapid.IntRange(1, 700).Draw(t, "ms"))
-	m.Expire(m.now)
+	m.Expire()
 	for name, u := range m.users {
-		if len(u.sessions) == 0 && m.now-u.since >= testTTL {
+		if u.opened || m.now-u.since < testTTL {
+			continue
+		}
+		if *u = (modelUser{sessions: u.sessions}); len(u.sessions) == 0 {
 			delete(m.users, name)
 		}
 	}
@@ -313,7 +302,6 @@ func (m *model) check(t *rapid.T) {
 	}
 	var want Counts
 	for name, u := range m.users {
-		want.Names++
 		if want.Links += int64(len(u.sessions)); len(u.sessions) > 0 {
 			want.Users++
 		}
@@ -321,12 +309,12 @@ func (m *model) check(t *rapid.T) {
 		if slices.Sort(got); !slices.Equal(got, slices.Sorted(slices.Values(u.sessions))) {
 			t.Fatalf("sessions of %.20s: %v, want %v", name, got, u.sessions)
 		}
-		if n := m.Held(name); n != len(u.held) {
-			t.Fatalf("%.20s holds %d, want %d", name, n, len(u.held))
+		if log := m.Logs.Users.Of([]byte(name)); log.Exists() != u.resumable || u.resumable && log.Len() != len(u.held) {
+			t.Fatalf("%.20s has a log: %t; want %d messages", name, log.Exists(), len(u.held))
 		}
 	}
 	got := m.Counts()
-	if got.Users != want.Users || got.Links != want.Links || got.Names != want.Names {
+	if got.Users != want.Users || got.Links != want.Links {
 		t.Fatalf("counts %+v, want %+v", got, want)
 	}
 }
@@ -335,12 +323,12 @@ func TestUserWhoBecomesResumableWhileConnectedStaysOnline(t *testing.T) {
 	b := newBench(t, 10, "replay.ttl", "1s")
 	defer b.close()
 	first, second := push.MakeHandle(0, 0, 1, 1), push.MakeHandle(0, 0, 2, 1)
-	head, _ := b.Login("ann", first, 0, &replay.Resume{})
+	head, _ := b.Login("ann", first, 0, &Resume{})
 	b.Drop(first, head)
 	b.now += 2 * testTTL
-	b.Expire(b.now)
+	b.Expire()
 	head, _ = b.Login("ann", second, 0, nil)
-	if _, err := b.Login("ann", second, head, &replay.Resume{}); err != nil {
+	if _, err := b.Login("ann", second, head, &Resume{}); err != nil {
 		t.Fatal(err)
 	}
 	if got := b.Counts(); got.Users != 1 {
@@ -353,14 +341,13 @@ func (m *model) end(t *rapid.T) {
 		m.Drop(h, c.head)
 	}
 	m.now += testTTL
-	m.Expire(m.now)
+	m.Expire()
 	if got := m.Counts(); got != (Counts{}) {
 		t.Fatalf("left at the end: %+v", got)
 	}
 	for i := range m.shards {
 		s := &m.shards[i]
-		buffers, idle, entries := s.buffers.Counts()
-		if s.blkFree.Live()+s.linkFree.Live()+s.userFree.Live() != 0 || buffers+idle+entries != 0 {
+		if s.blkFree.Live()+s.linkFree.Live()+s.userFree.Live() != 0 {
 			t.Fatalf("shard %d leaks: %+v", i, s)
 		}
 	}

@@ -2,6 +2,7 @@ package router
 
 import (
 	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 )
 
 // eachUser calls f with every user of the table, under the lock of their shard.
@@ -51,53 +52,34 @@ func (g *Groups) GroupSizes(f func(name string, members int64)) {
 	}
 }
 
-// Names calls f with every user and group. f must not call the router, nor keep the name.
-func (r *Router) Names(f func(group bool, name []byte)) {
-	r.eachUser(func(_ *shard, _ uint32, name []byte) { f(false, name) })
-	for _, name := range r.GroupNames() {
-		f(true, []byte(name))
+// Names calls f with every user and group that has a receiver or a log. It may repeat a name.
+func (r *Router) Names(f func(recent.Name)) {
+	var users []string
+	r.Connected(func(user string) { users = append(users, user) })
+	for _, user := range users {
+		f(recent.Name{IsUser: true, Text: user})
 	}
+	for _, group := range r.GroupNames() {
+		f(recent.Name{Text: group})
+	}
+	r.Logs.Each(func(log recent.Log) {
+		if status := log.Status(); status.Exists {
+			f(status.Name)
+		}
+	})
 }
 
-// Interrupt records that some users may lack a message: a client that resumes from before this
-// point gets a gap. It returns the users' connections, which need a gap now.
-func (r *Router) Interrupt(missed func(user []byte) bool) (handles []push.Handle) {
+// Handles returns the connections of some users.
+func (r *Router) Handles(which func(user []byte) bool) (handles []push.Handle) {
 	r.eachUser(func(s *shard, u uint32, name []byte) {
-		if !missed(name) {
-			return
-		}
-		handles = s.handles(u, handles)
-		if b, ok := s.bufferOf(u); ok {
-			b.AddHole()
+		if which(name) {
+			handles = s.handles(u, handles)
 		}
 	})
 	return handles
 }
 
-// Unwatch says that the node no longer gets the messages of a group whose members have left.
-func (r *Router) Unwatch(group string) {
-	if !r.dropLog(group) { // a member has just joined, and the node subscribes anew
-		r.Logs.Interrupt([]byte(group))
-	}
-	if r.KnowsGroup([]byte(group)) { // Another group in the same bucket hides the lapse.
-		r.Activity.AssumeSent(group)
-	}
-}
-
-// UnwatchAll is Unwatch for all groups without members.
-func (r *Router) UnwatchAll() {
-	for _, group := range r.Logs.Names() {
-		r.dropLog(group)
-	}
-	r.Activity.AssumeSentToEmptied()
-}
-
 // Connected calls f with every user who has a connection. f must not call the router.
 func (r *Router) Connected(f func(user string)) {
-	var handles []push.Handle
-	r.eachUser(func(s *shard, u uint32, name []byte) {
-		if handles = s.handles(u, handles[:0]); len(handles) > 0 {
-			f(string(name))
-		}
-	})
+	r.eachUser(func(_ *shard, _ uint32, name []byte) { f(string(name)) })
 }

@@ -1,16 +1,23 @@
 package router
 
-import "bytes"
+import (
+	"bytes"
+	"strings"
+
+	"github.com/pushfleet/pushfleet/pushd/gateway/nametable"
+)
+
+// rollMax is the number of users that are looked at under one lock.
+const rollMax = 1000
 
 // Roll returns some of the users whose names begin so, of those who are connected or held to
 // resume, and where to go on; 0 is the beginning, and the end. Who stays is named once.
 func (r *Router) Roll(prefix string, cursor uint64) (users []string, next uint64) {
-	const most = 1000 // looked at under one lock
 	for at, from := cursor>>32, uint32(cursor); at < shards; at, from = at+1, 0 {
 		s := &r.shards[at]
 		s.mu.Lock()
 		high := s.userFree.High()
-		for u := from + 1; u <= min(high, from+most); u++ {
+		for u := from + 1; u <= min(high, from+rollMax); u++ {
 			name := s.appendName(nil, &s.users[u])
 			_, tag := r.lookup(name)
 			if _, found := s.find(tag, name); found == u && bytes.HasPrefix(name, []byte(prefix)) { // else the record is free
@@ -18,8 +25,25 @@ func (r *Router) Roll(prefix string, cursor uint64) (users []string, next uint64
 			}
 		}
 		s.mu.Unlock()
-		if from+most < high || len(users) >= most {
-			return users, at<<32 | uint64(from+most)
+		if from+rollMax < high || len(users) >= rollMax {
+			return users, at<<32 | uint64(from+rollMax)
+		}
+	}
+	return r.rollAway(prefix, users, cursor)
+}
+
+// rollAway continues Roll with the users who have an active log, but no connection.
+func (r *Router) rollAway(prefix string, users []string, cursor uint64) (_ []string, next uint64) {
+	from := nametable.Row(0)
+	if cursor>>32 == shards {
+		from = nametable.Row(cursor)
+	}
+	for row := from + 1; row <= r.Logs.Users.High(); row++ {
+		if s := r.Logs.Users.At(row).Status(); s.Active && strings.HasPrefix(s.Name.Text, prefix) && !r.HasReceivers(s.Name) {
+			users = append(users, s.Name.Text)
+		}
+		if len(users) >= rollMax {
+			return users, shards<<32 | uint64(row)
 		}
 	}
 	return users, 0

@@ -1,4 +1,4 @@
-// Package router maps users and groups to their connections, and users to their replay buffers.
+// Package router maps users and groups to their connections, and keeps their logs (package recent).
 // The state of users and groups is outside the Go heap and has no pointers.
 //
 // A connection keeps one Link, the head of the list of its users; only the
@@ -8,14 +8,12 @@ package router
 import (
 	"errors"
 	"hash/maphash"
-	"sync"
 	"sync/atomic"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
-	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
-	"github.com/pushfleet/pushfleet/pushd/gateway/grouptable"
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/gateway/nametable"
+	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 	"github.com/pushfleet/pushfleet/pushd/gateway/retained"
 	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/gateway/roster"
@@ -49,8 +47,8 @@ type Config struct {
 	Presence    []string      // patterns of groups whose members are told who comes and goes
 	Clock       func() uint32 // the node's wrapping millisecond clock
 	Nanos       func() int64  // the same clock in ns; needed only in a fleet
-	// Known is told when a user or group enters the table and when it leaves; it may be nil. A user
-	// stays for as long as they have a connection or a replay ring. It must not wait, nor call the router.
+	// Known is told when a user or group gets its first receiver, and when it loses its last; it may be nil. It must not
+	// wait, nor call the router.
 	Known func(group bool, name []byte, known bool)
 	// Share is told of users who are or were logged in on a connection with another user; it may be nil. If done is
 	// not nil, it must be called once the other nodes keep the order of these users' messages. Share must not wait.
@@ -60,9 +58,6 @@ type Config struct {
 	Turn func(group bool, name []byte, there bool)
 	// MemberTurn is like Turn for the connections of a member of a presence group.
 	MemberTurn func(group, member string, there bool)
-	// Epoch is what positions of this node begin with, for who asks from another one;
-	// "" on a node that stands alone.
-	Epoch string
 }
 
 // Router is the register of one node. All its methods may be called from any
@@ -76,32 +71,24 @@ type Router struct {
 	Retained    *retained.Store
 
 	// Static after construction.
-	buffers *replay.Pool
-	knobs   Knobs
-	clock   func() uint32
-	known   func(group bool, name []byte, known bool)
-	share   func(users []string, done func())
-	turn    func(group bool, name []byte, there bool)
-	epoch   string
-	seed    maphash.Seed // per router, so that nobody can aim names at one slot
-	mem     *slab.Mapping
+	knobs Knobs
+	known func(group bool, name []byte, known bool)
+	share func(users []string, done func())
+	turn  func(group bool, name []byte, there bool)
+	seed  maphash.Seed // per router, so that nobody can aim names at one slot
+	mem   *slab.Mapping
 
-	shards      [shards]shard
-	standby     atomic.Pointer[Standby] // nil while the node has no peers
-	ending      atomic.Bool
-	copying     atomic.Bool // neither process of an upgrade deletes a replay buffer during the copy
-	replayBytes replayBudget
-	evicting    sync.Mutex
+	shards  [shards]shard
+	ending  atomic.Bool
+	copying atomic.Bool // neither process of an upgrade lets a log expire during the copy
 }
 
 // Counts is how much a router holds.
 type Counts struct {
-	Users     int64 // with at least one session
-	Links     int64 // user-session pairs
-	Rings     int64 // replay rings that exist, also of users just gone
-	RingBytes int64 // messages held by rings and group logs; a message in two rings counts twice
-	Names     int64 // user records: online or kept for their ring
-	Groups    int64
+	Users    int64 // with at least one session
+	Links    int64 // user-session pairs
+	LogBytes int64 // of the messages in the logs; a message in two logs counts twice
+	Groups   int64
 }
 
 // New makes an empty router.
@@ -109,19 +96,21 @@ func New(c Config) (*Router, error) {
 	if c.UsersMax <= 0 {
 		c.UsersMax = 4 << 20
 	}
-	r := &Router{epoch: c.Epoch, knobs: c.Knobs, clock: c.Clock, known: c.Known, share: c.Share, turn: c.Turn, seed: maphash.MakeSeed()}
-	groups, err := grouptable.New()
+	r := &Router{knobs: c.Knobs, known: c.Known, share: c.Share, turn: c.Turn, seed: maphash.MakeSeed()}
+	groups, err := nametable.New("groups")
 	if err != nil {
 		return nil, err
 	}
 	r.Groups.init(groups, max(1, c.Loops), c.Knobs.GroupsMax)
 	r.Groups.known, r.Groups.turn = c.Known, c.Turn
-	r.Activity = replay.NewActivity(groups, r.loops, c.Clock, c.Knobs.ReplayTTL, c.Epoch != "")
-	r.buffers = replay.NewPool(replay.Config{Messages: c.Messages, MessagesMax: c.Knobs.ReplayMessages, Activity: r.Activity, Clock: c.Clock, Epoch: c.Epoch})
-	r.Logs = grouplog.New(grouplog.Config{Loops: r.loops, Groups: groups, Messages: c.Messages, Clock: c.Clock, Nanos: c.Nanos,
-		MessagesMax: c.Knobs.LogMessages, BytesMax: replayBudget{c.Knobs.LogBytes, c.Messages}, GroupsMax: c.Knobs.GroupsMax, TTL: c.Knobs.ReplayTTL})
-	r.watchLogs()
-	r.replayBytes = replayBudget{c.Knobs.ReplayBytes, c.Messages}
+	k := &c.Knobs
+	r.Logs, err = recent.New(recent.Config{Loops: r.loops, Table: groups, Messages: c.Messages, Clock: c.Clock, Nanos: c.Nanos,
+		OfUsers:   recent.Limits{Messages: k.ReplayMessages, Bytes: replayBudget{k.ReplayBytes, c.Messages}},
+		OfGroups:  recent.Limits{Messages: k.LogMessages, Bytes: replayBudget{k.LogBytes, c.Messages}},
+		GroupsMax: k.GroupsMax, PositionBytes: k.PositionBytes, TTL: k.ReplayTTL, PositionTTL: k.PositionTTL, GroupIsNewer: r.GroupIsNewer})
+	if err != nil {
+		return nil, errors.Join(err, groups.Close())
+	}
 	r.Presence.init(c.Presence, c.Knobs.PresenceMax)
 	r.Presence.turn = c.MemberTurn
 	r.Rosters, r.Retained = roster.New(), retained.New(c.Knobs.RetainBytes)
@@ -132,7 +121,7 @@ func New(c Config) (*Router, error) {
 	r.Retained.Deleted = r.Revocations.HidesTail
 	n := shardUsers(min(c.UsersMax, 64<<20))
 	if r.mem, err = slab.Map("router", shards*space(n)); err != nil {
-		return nil, errors.Join(err, groups.Close())
+		return nil, errors.Join(err, r.Logs.Close(), groups.Close())
 	}
 	for i := range r.shards {
 		r.shards[i].open(r, r.mem, uint32(i), n)
@@ -142,26 +131,17 @@ func New(c Config) (*Router, error) {
 
 // Close gives the memory back. Nothing may be called afterwards.
 func (r *Router) Close() error {
-	r.Logs.Close()
-	r.eachShard(func(s *shard) {
-		for more := true; more; {
-			more = s.buffers.Evict()
-		}
-	})
-	return errors.Join(r.table.Close(), r.mem.Close())
+	return errors.Join(r.Logs.Close(), r.table.Close(), r.mem.Close())
 }
 
 // Counts locks each shard in turn; the sums are of slightly different moments.
 func (r *Router) Counts() Counts {
-	c := Counts{RingBytes: r.buffers.Bytes() + r.Logs.Bytes(), Groups: r.Groups.Len()}
+	c := Counts{LogBytes: r.Logs.Bytes(), Groups: r.Groups.Len()}
 	for i := range r.shards {
 		s := &r.shards[i]
 		s.mu.Lock()
-		buffers, idle, _ := s.buffers.Counts()
-		c.Users += int64(s.userFree.Live()) - idle
-		c.Names += int64(s.userFree.Live())
+		c.Users += int64(s.userFree.Live())
 		c.Links += int64(s.sessions)
-		c.Rings += buffers
 		s.mu.Unlock()
 	}
 	return c
@@ -173,7 +153,7 @@ func (r *Router) MemoryBytes() int64 {
 	if err != nil {
 		return 0
 	}
-	return n + r.table.MemoryBytes()
+	return n + r.table.MemoryBytes() + r.Logs.MemoryBytes()
 }
 
 // lookup uses the high bits of the hash for the shard and leaves the low ones
@@ -183,46 +163,33 @@ func (r *Router) lookup(user []byte) (s *shard, tag uint32) {
 	return &r.shards[h>>(64-shardBits)], uint32(h)
 }
 
-// Route looks the user up and appends its connections to dst. If the user has
-// a replay ring, the message is added to it, with a reference of the ring's
-// own, and pos is its position; otherwise pos is 0.
-//
-// mark is what the message is called on all nodes, 0 nothing.
-func (r *Router) Route(user []byte, msg slab.Ref, mark uint64, dst []push.Handle) (handles []push.Handle, pos replay.Place, o message.Outcome) {
+// Route looks the user up and appends its connections to dst. If the user has a log, the message is added to it; see
+// recent.Log.Append.
+func (r *Router) Route(user []byte, msg slab.Ref, mark uint64, dst []push.Handle) ([]push.Handle, recent.Added, message.Outcome) {
 	s, tag := r.lookup(user)
 	s.mu.Lock()
+	defer s.mu.Unlock()
 	_, u := s.find(tag, user)
-	if s.users[u].buffer == 0 {
-		s.former.Take(user)
+	log := s.logOf(u)
+	if !log.Exists() && r.Logs.Users.Len() > 0 {
+		log = r.Logs.Users.Of(user)
 	}
-	if u == 0 {
-		s.mu.Unlock()
-		return dst, pos, message.Absent
+	_, added := log.Append(msg, mark, nil)
+	if added.Repeat {
+		return dst, added, message.Duplicate
 	}
-	n, held := len(dst), false
-	if b, ok := s.bufferOf(u); ok {
-		if b.Imported(mark) {
-			b.Renumbered()
-			s.mu.Unlock()
-			return dst, pos, message.Duplicate
-		}
-		pos, held = b.Append(msg, mark)
-	}
+	n := len(dst)
 	dst = s.handles(u, dst)
 	if len(s.suspended) > 0 {
 		dst = s.withoutSuspended(u, dst, n)
 	}
-	s.mu.Unlock()
-	if held {
-		r.evict()
-	}
 	switch {
 	case len(dst) > n:
-		return dst, pos, message.Routed
-	case held && !r.ending.Load():
-		return dst, pos, message.Kept
+		return dst, added, message.Routed
+	case added.Awaited && !r.ending.Load():
+		return dst, added, message.Kept
 	}
-	return dst, pos, message.Absent
+	return dst, added, message.Absent
 }
 
 // Keeps tells whether what a resumable user misses from now on is held until it
@@ -254,8 +221,8 @@ func (r *Router) Find(user []byte, dst []push.Handle) []push.Handle {
 	return dst
 }
 
-// Knows tells whether a user has connections here, or is held for one that comes back.
-func (r *Router) Knows(user []byte) bool {
+// Online reports whether a user has a connection.
+func (r *Router) Online(user []byte) bool {
 	s, tag := r.lookup(user)
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -263,8 +230,7 @@ func (r *Router) Knows(user []byte) bool {
 	return u != 0
 }
 
-// Held returns the number of messages in a user's replay ring.
-func (r *Router) Held(user string) (n int) {
-	r.withBuffer(user, func(b replay.Buffer) { n = b.Len() })
-	return n
+// Knows reports whether a user has a connection, or an active log for a client that comes back.
+func (r *Router) Knows(user []byte) bool {
+	return r.Online(user) || r.Logs.Users.Of(user).Status().Active
 }

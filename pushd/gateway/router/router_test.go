@@ -11,7 +11,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testsize"
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 )
 
 func TestLoginRefuses(t *testing.T) {
@@ -106,7 +105,7 @@ func TestConcurrent(t *testing.T) {
 				c := push.MakeHandle(0, uint8(loop), uint32(1+i%7), uint16(i)) // slot 0 is none
 				var head Link
 				for range rnd.IntN(5) {
-					q := &replay.Resume{}
+					q := &Resume{}
 					if rnd.IntN(2) == 0 {
 						q = nil
 					}
@@ -133,7 +132,9 @@ func TestConcurrent(t *testing.T) {
 					b.Users(push.Handle(p[0]), Link(p[1]))
 					return true
 				})
-				b.Expire(1)
+				if i == 0 {
+					b.Expire()
+				}
 				b.Counts()
 			}
 		})
@@ -185,7 +186,7 @@ func TestRouteAllocatesNothing(t *testing.T) {
 	b := newBench(t, 100)
 	defer b.close()
 	b.login(t, "plain", 1, nil)
-	b.login(t, "ring", 2, &replay.Resume{})
+	b.login(t, "ring", 2, &Resume{})
 	dst := make([]push.Handle, 0, 4)
 	msg := b.message("x", 0)
 	f := func(user string) {

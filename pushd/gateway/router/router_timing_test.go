@@ -7,12 +7,11 @@ import (
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 )
 
 const timedUsers = 1 << 20
 
-func timed(b *testing.B, q *replay.Resume) (*bench, [][]byte) {
+func timed(b *testing.B, q *Resume) (*bench, [][]byte) {
 	r := newBench(b, 2*timedUsers, "replay.bytes_max", "1GiB")
 	names := make([][]byte, timedUsers)
 	for i := range names {
@@ -41,7 +40,7 @@ func BenchmarkRoute1M(b *testing.B) {
 
 // With the cost of making and freeing the message.
 func BenchmarkRouteRing(b *testing.B) {
-	r, names := timed(b, &replay.Resume{})
+	r, names := timed(b, &Resume{})
 	defer r.close()
 	b.ReportAllocs()
 	i := 0

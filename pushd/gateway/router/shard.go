@@ -4,7 +4,7 @@ import (
 	"sync"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/gateway/nametable"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
@@ -24,9 +24,7 @@ type shard struct {
 	linkFree slab.FreeList
 	blkFree  slab.FreeList
 	sessions uint32 // user-session pairs
-	buffers  *replay.Shard
 
-	former    former[replay.Last]
 	suspended map[suspended]int // how often
 }
 
@@ -35,9 +33,9 @@ type shard struct {
 type user struct {
 	name [nameSize]byte
 	handle
-	next   Link   // the connection's next user
-	more   uint32 // further sessions; threads the free list when the record is free
-	buffer uint32 // replay buffer; 0 when not resumable
+	next Link          // the connection's next user
+	more uint32        // further sessions; threads the free list when the record is free
+	log  nametable.Row // in Router.Logs; 0 unless a connection has opened it
 }
 
 // link is a further session of a user, 20 bytes.
@@ -72,8 +70,6 @@ func (s *shard) open(r *Router, m *slab.Mapping, index uint32, n int64) {
 	s.r, s.index, s.mask = r, index, tableMin-1
 	s.table, s.users, s.links = slab.Take[slot](m, table), slab.Take[user](m, n+1), slab.Take[link](m, 4*n+1)
 	s.blocks = slab.Take[block](m, 4*n+1)
-	s.buffers = r.buffers.NewShard(m, n)
-	s.buffers.Renumbered = s.renumbered
 }
 
 // Link names one session of one user: shard (6 bits), whether it is a further

@@ -72,16 +72,11 @@ func (s *shard) grow() bool {
 	return true
 }
 
-// remove deletes a user's record and replay buffer. It closes the gap in the table by shifting
+// remove deletes a user's record. It closes the gap in the table by shifting
 // back what was displaced over it (Knuth, volume 3, 6.4, algorithm R), so that
 // no tombstones pile up.
 func (s *shard) remove(u uint32) {
 	name := s.appendName(nil, &s.users[u])
-	if b, ok := s.bufferOf(u); ok {
-		s.keepPosition(name, b)
-		b.Delete()
-		s.users[u].buffer = 0
-	}
 	_, tag := s.r.lookup(name)
 	gap, _ := s.find(tag, name)
 	for at := (gap + 1) & s.mask; s.table[at].user != 0; at = (at + 1) & s.mask {

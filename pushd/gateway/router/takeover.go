@@ -5,23 +5,18 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
+	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 	"github.com/pushfleet/pushfleet/pushd/gateway/roster"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
 // BeginTakeOver precedes the records and connections of a predecessor.
-// Otherwise any connection that arrives after its user's buffer may be one of several, and counts as a further client.
-func (r *Router) BeginTakeOver() {
-	r.copying.Store(true)
-	r.buffers.Mirror(true)
-}
+func (r *Router) BeginTakeOver() { r.copying.Store(true) }
 
 // EndTakeOver follows the last record and connection of the predecessor.
 func (r *Router) EndTakeOver() {
 	r.copying.Store(false)
-	r.buffers.Mirror(false)
 	_ = r.Revocations.Refresh() // the record tries again every second
 }
 
@@ -36,7 +31,9 @@ func (r *Router) Resume(user string, h push.Handle, head Link) (Link, error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	_, u := s.find(tag, name)
-	return s.login(tag, u, name, h, head, nil)
+	head, u, err := s.login(tag, u, name, h, head)
+	s.inheritLog(u, r.Logs.Users.Of(name))
+	return head, err
 }
 
 // TakeOver reads a record of HandOver.
@@ -49,11 +46,27 @@ func (r *Router) TakeOver(k handover.Kind, record []byte, in *slab.Incoming) err
 	case handover.KindGuest:
 		return r.Presence.takeOver(record, r.Rosters)
 	}
-	var saved replay.Record
-	if err := saved.Decode(record); err != nil {
+	log, err := r.Logs.TakeOverUser(record, in)
+	if err != nil {
 		return err
 	}
-	return r.withNewBuffer(saved.User, func(b replay.Buffer, connected bool) error { return b.Restore(&saved, in, !connected) })
+	name := []byte(log.Status().Name.Text)
+	s, tag := r.lookup(name)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	_, u := s.find(tag, name)
+	s.inheritLog(u, log)
+	return nil
+}
+
+func (g *Groups) takeOverLog(record []byte, in *slab.Incoming) error {
+	log, err := g.Logs.TakeOverGroup(record, in)
+	g.mu.RLock()
+	defer g.mu.RUnlock()
+	if status := log.Status(); status.Exists && (status.Name.Text == recent.Broadcasts || g.byRow[log.Row()].index != 0) {
+		log.Enter(true)
+	}
+	return err
 }
 
 func (r *Router) takeSelf(record []byte, in *slab.Incoming) error {
@@ -63,15 +76,14 @@ func (r *Router) takeSelf(record []byte, in *slab.Incoming) error {
 	case err != nil:
 		return err
 	case saved.GroupLog != nil:
-		return r.Logs.TakeOver(saved.GroupLog, in)
+		return r.takeOverLog(saved.GroupLog, in)
 	case saved.Roster != nil:
 		return r.Rosters.TakeOver(saved.Roster)
 	case saved.Retained != nil:
 		return r.Retained.TakeOver(saved.Retained)
 	}
-	r.eachShard(func(s *shard) { s.buffers.RaiseStart(saved.Start) })
 	r.Retained.AddEvicted(saved.RetainedEvicted)
-	r.Activity.TakeOver(&saved)
+	r.Logs.TakeOver(&saved)
 	return nil
 }
 

@@ -80,7 +80,7 @@ func nothingLeft(r *sessiontest.Rig, accepted uint64) {
 		zero("open as "+push.Proto(p).String(), n)
 	}
 	c := r.Node.Router.Counts()
-	zero("users, links, groups, rings", c.Users+c.Links+c.Groups+c.Rings+c.Names)
+	zero("users, links, groups, logs", c.Users+c.Links+c.Groups+r.Node.Router.Logs.Users.Len())
 	for s := range r.Conns.High() {
 		zero("columns", int64(r.Conns.Cols.Ident[s]|r.Conns.Cols.Queued[s]|r.Conns.Cols.QBytes[s]|r.Conns.Cols.Drops[s]|r.Conns.Cols.RTT[s]|r.Conns.Cols.WinOf[s]|r.Conns.Cols.Owner[s]))
 	}

@@ -7,8 +7,6 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
-	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire/ws/wstest"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
@@ -82,17 +80,11 @@ func TestPrecopyPacesUnchangedConnections(t *testing.T) {
 	})
 }
 
-// silentOthers are nodes that never answer what they hold.
-type silentOthers struct{}
-
-func (silentOthers) Recall(replay.Request, func(*replay.Request, *replay.Snapshot)) bool { return true }
-
-func (silentOthers) Announce(_, _ []string, _ func(bool)) bool { return false }
-
 // The client may have had the message on the node that it comes from. It must get neither
 // a gap nor that message, and keep its position.
 func TestUpgradeDoesNotRepeatMessagesToMovingClient(t *testing.T) {
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Fleet.Others = silentOthers{} })
+	r := sessiontest.New(t)
+	r.AddSilentPeers()
 	c := r.Raw().Upgrade("user=ann&resume=1&last=other-7")
 	r.Send("ann", `"late copy"`, slab.Meta{})
 	r.Do(r.Table.Quiesce)

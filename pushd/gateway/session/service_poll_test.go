@@ -54,9 +54,7 @@ func TestGroupMessageBetweenPollsIsLostWithoutASum(t *testing.T) {
 	r := sessiontest.New(t)
 	member := r.WS("user=member&group=g")
 	c, last := firstPoll(r, "user=u&group=g")
-	activity := r.Node.Router.Activity
-	activity.Sent([]byte("g"), activity.Key([]byte("g"))) // as the broker does
-	r.SendGroup("g", "2", 0)
+	r.SendLogged("g", 2)
 	member.ExpectData("2")
 	r.Send("u", "3", slab.Meta{})
 	c.Ask("user=u&group=g&last=" + r.Node.Epoch + last[strings.Index(last, "-"):])

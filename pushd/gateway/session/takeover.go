@@ -192,11 +192,7 @@ func (t *Table) takeOverDeadline(record []byte) error {
 	if due.kind == 0 || due.slot == 0 || int(due.slot) >= t.conns.Capacity() {
 		return nil
 	}
-	kind := uint8(due.kind - 1)
-	if kind == conn.DueReplay {
-		t.positions.InheritReplay(due.slot)
-	}
-	t.conns.Due(due.slot, kind, time.Duration(due.afterMS)*time.Millisecond)
+	t.conns.Due(due.slot, uint8(due.kind-1), time.Duration(due.afterMS)*time.Millisecond)
 	return nil
 }
 

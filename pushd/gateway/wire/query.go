@@ -13,11 +13,11 @@ import (
 
 // Bounds of a request. They are part of the protocol, hence no knobs.
 const (
-	NamesMax          = 64   // users, and groups, of one request
-	SubscriptionsMax  = 1024 // values of ?subscribe=
-	GroupPositionsMax = 1024 // values of ?gpos=
-	LastMax           = 64   // bytes of the position asked for
-	TokenMax          = 8192 // bytes of a token
+	NamesMax          = 64            // users, and groups, of one request
+	SubscriptionsMax  = 1024          // values of ?subscribe=
+	GroupPositionsMax = 1024          // values of ?gpos=
+	LastMax           = 64 + ProofMax // bytes of the position asked for
+	TokenMax          = 8192          // bytes of a token
 	PollMin           = time.Second
 	PollMax           = 300 * time.Second
 )

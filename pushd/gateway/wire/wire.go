@@ -31,13 +31,16 @@ type Frame struct {
 	Came   uint64 // see Pos
 	Owner  uint32 // see Pos
 	Sum    uint64 // of the positions in groups; 0 none. With one there is a pos field too
+	Proof  Proof
 }
 
 // placed tells that a frame has a position.
 func (f *Frame) placed() bool { return f.Pos != 0 || f.Stored != 0 || f.Groups != 0 || f.Sum != 0 }
 
 // Position is that of a frame which has one, without its sum.
-func (f *Frame) Position() Pos { return Pos{f.Epoch, f.Pos, f.Stored, f.Groups, f.Came, f.Owner} }
+func (f *Frame) Position() Pos {
+	return Pos{f.Epoch, f.Pos, f.Stored, f.Groups, f.Came, f.Owner, f.Proof}
+}
 
 // SetPosition gives the frame a position of its own epoch.
 func (f *Frame) SetPosition(p Pos) {
@@ -54,7 +57,7 @@ func (f *Frame) PosLen() int {
 	if !f.placed() {
 		return 0
 	}
-	n := len(f.Epoch) + 1 + digits(uint64(f.Pos))
+	n := len(f.Epoch) + len(f.Proof) + 1 + digits(uint64(f.Pos))
 	if f.Sum != 0 {
 		n += push.EpochLen - len(f.Epoch)
 	}
@@ -88,7 +91,7 @@ type Codec interface {
 
 // HeadMax bounds, in bytes, what Head puts before a tail on any transport, for
 // an epoch of at most EpochMax bytes.
-const HeadMax = 288
+const HeadMax = 288 + 2*ProofMax
 
 const (
 	seqKey = `{"seq":`
@@ -128,7 +131,7 @@ func digits(n uint64) int {
 // EpochMax bounds the epoch of a position, in bytes.
 const EpochMax = 16
 
-// Append appends "EPOCH[OWNER]-N-STORED-GROUPS-CAME", without zeros at the end but for N.
+// Append appends "EPOCH[OWNER][PROOF]-N-STORED-GROUPS-CAME", without zeros at the end but for N.
 func (p Pos) Append(dst []byte) []byte { return p.appendRest(append(dst, p.Epoch...)) }
 
 func (p Pos) appendRest(dst []byte) []byte {
@@ -137,6 +140,7 @@ func (p Pos) appendRest(dst []byte) []byte {
 			dst = append(dst, base36[p.Owner/unit%36])
 		}
 	}
+	dst = append(dst, p.Proof...)
 	dst = strconv.AppendUint(append(dst, '-'), uint64(p.N), 10)
 	for _, v := range told([]uint64{p.Stored, p.Groups, p.Came}) {
 		dst = strconv.AppendUint(append(dst, '-'), v, 10)
@@ -161,6 +165,7 @@ type Pos struct {
 	// Owner is the tag of the user whose stored messages the position counts; 0 unknown. It is
 	// written as part of the epoch, where older nodes accept it.
 	Owner uint32
+	Proof Proof
 }
 
 const (
@@ -183,7 +188,9 @@ func (p Pos) Foreign(owner uint32) bool { return p.Owner != 0 && p.Owner != owne
 // its epoch.
 func ParsePos(s string) (p Pos, ok bool) {
 	parts := strings.SplitN(s, "-", 6)
-	if len(parts) < 2 || len(parts) > 5 || parts[0] == "" || len(parts[0]) > EpochMax {
+	var proof Proof
+	parts[0], proof, ok = cutProof(parts[0])
+	if !ok || len(parts) < 2 || len(parts) > 5 || parts[0] == "" || len(parts[0]) > EpochMax {
 		return p, false
 	}
 	for _, c := range []byte(parts[0]) {
@@ -204,7 +211,7 @@ func ParsePos(s string) (p Pos, ok bool) {
 	if last := len(parts) - 2; last > 0 && v[last] == 0 {
 		return p, false
 	}
-	p = Pos{Epoch: parts[0], N: uint32(v[0]), Stored: v[1], Groups: v[2], Came: v[3]}
+	p = Pos{Epoch: parts[0], N: uint32(v[0]), Stored: v[1], Groups: v[2], Came: v[3], Proof: proof}
 	if cut := len(p.Epoch) - push.OwnerLen; len(parts) > 2 && len(p.Epoch) > push.EpochLen {
 		if owner, _ := strconv.ParseUint(p.Epoch[cut:], 36, 32); owner != 0 {
 			p.Epoch, p.Owner = p.Epoch[:cut], uint32(owner)

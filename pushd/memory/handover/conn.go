@@ -50,6 +50,8 @@ type Conn struct {
 
 	InSum []uint64 `handover:"96"` // its position in each group, the last joined first; see router.Members.Positions
 
+	Proof string `handover:"98,omitempty"` // see wire.Proof
+
 	Refusals []Refusal `handover:"90"` // subscriptions that it lacks
 
 	Client  string `handover:"72,omitempty"` // name and version

@@ -22,7 +22,7 @@ type Parts struct {
 	HeartbeatPace       uint64
 	OutputDelivered     uint64
 	InputReceived       uint64
-	PositionQueued      uint64
+	PositionIndex       uint64
 	QueueSeq            uint64
 	QueueSent           uint64
 	QueueAccounted      uint64
@@ -58,7 +58,7 @@ func (r *Conn) Append(e *Enc) {
 	e.Uint(17, uint64(r.OutputDelivered))
 	e.Uint(18, uint64(r.InputReceived))
 	e.Uint(19, uint64(r.BytesOut))
-	e.Uint(20, uint64(r.PositionQueued))
+	e.Uint(20, uint64(r.PositionIndex))
 	e.Uint(21, uint64(r.Drops))
 	e.Uint(22, uint64(r.RTT))
 	e.Bytes(23, r.In)
@@ -118,6 +118,9 @@ func (r *Conn) Append(e *Enc) {
 	e.Bool(1001, r.Deflate)
 	e.List(97, r.Sums...)
 	e.List(96, r.InSum...)
+	if r.Proof != "" {
+		e.Text(98, r.Proof)
+	}
 	for i := range r.Refusals {
 		var nested Enc
 		r.Refusals[i].Append(&nested)
@@ -176,7 +179,7 @@ func (r *Conn) Decode(record []byte) (err error) {
 		case 19:
 			r.BytesOut = uint64(f.Uint)
 		case 20:
-			r.PositionQueued = uint64(f.Uint)
+			r.PositionIndex = uint64(f.Uint)
 		case 21:
 			r.Drops = uint32(f.Uint)
 		case 22:
@@ -257,6 +260,8 @@ func (r *Conn) Decode(record []byte) (err error) {
 			r.Sums = f.List(r.Sums)
 		case 96:
 			r.InSum = f.List(r.InSum)
+		case 98:
+			r.Proof = f.Text()
 		case 90:
 			r.Refusals = append(r.Refusals, Refusal{})
 			err = cmp.Or(err, r.Refusals[len(r.Refusals)-1].Decode(f.Raw))
@@ -587,12 +592,8 @@ func (l *Rate) decodeList(f *Fields) {
 // Append adds the fields to e.
 func (r *Router) Append(e *Enc) {
 	e.Uint(1, uint64(r.Start))
-	e.List(2, r.Secret...)
+	e.Int(12, int64(r.Unlogged))
 	e.List(3, r.SentAt...)
-	e.List(4, r.EmptiedAt...)
-	e.List(5, r.Numbers...)
-	e.Uint(10, uint64(r.LostAt))
-	e.Uint(11, uint64(r.LostNumber))
 	e.Bytes(6, r.GroupLog)
 	e.Bytes(7, r.Roster)
 	e.Bytes(8, r.Retained)
@@ -607,18 +608,10 @@ func (r *Router) Decode(record []byte) (err error) {
 		switch f.Num {
 		case 1:
 			r.Start = uint32(f.Uint)
-		case 2:
-			r.Secret = f.List(r.Secret)
+		case 12:
+			r.Unlogged = int64(f.Int())
 		case 3:
 			r.SentAt = f.List(r.SentAt)
-		case 4:
-			r.EmptiedAt = f.List(r.EmptiedAt)
-		case 5:
-			r.Numbers = f.List(r.Numbers)
-		case 10:
-			r.LostAt = uint64(f.Uint)
-		case 11:
-			r.LostNumber = uint64(f.Uint)
 		case 6:
 			r.GroupLog = f.Raw
 		case 7:

@@ -19,7 +19,7 @@ var update = flag.Bool("update", false, "write testdata anew: only before a rele
 // full has something in every field of format 1.
 func full() *Conn {
 	return &Conn{Socket: true, Known: true, Slot: 4711, Proto: 1, State: 3, Flags: FlagResume | FlagExpires, Why: "kicked",
-		Parts: Parts{ConnGen: 3, ConnPort: 4242, ConnOpened: 1000, ConnExpires: 3600, PositionQueued: 55, OutputDelivered: 12,
+		Parts: Parts{ConnGen: 3, ConnPort: 4242, ConnOpened: 1000, ConnExpires: 3600, PositionIndex: 55, OutputDelivered: 12,
 			HeartbeatLastSeen: 90_000, HeartbeatPongDelay: 2, HeartbeatUnanswered: 1, InputRefilledAt: 1001, InputAllowance: 99, InputReceived: 7,
 			QueueSeq: 20, QueueSent: 12, QueueAccounted: 20, QueueHeadOff: 9, QueueSealed: 1},
 		Peer: []byte{192, 0, 2, 1}, Asked: 89_000, BytesOut: 1 << 33, Drops: 4, RTT: 1500,

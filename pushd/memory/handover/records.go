@@ -37,19 +37,16 @@ type Rate struct {
 	At                     uint32
 }
 
-// Router is a KindRouter record. It has either the fields up to Numbers and RetainedEvicted, or one of the others.
+// Router is a KindRouter record. It has either the fields up to SentAt and RetainedEvicted, or one of the others.
+// Release 0.9.0 uses the numbers 2, 4, 5, 10 and 11.
 //
 //handover:record
 type Router struct {
-	Start uint32 `handover:"1"` // the position at which the next new replay buffer starts
-
-	// The state of replay.Activity.
-	Secret     []uint64 `handover:"2"`
-	SentAt     []uint64 `handover:"3"`
-	EmptiedAt  []uint64 `handover:"4"`
-	Numbers    []uint64 `handover:"5"`
-	LostAt     uint64   `handover:"10"`
-	LostNumber uint64   `handover:"11"`
+	// See recent.Set.
+	Start    uint32 `handover:"1"`
+	Unlogged int64  `handover:"12"`
+	// SentAt is for release 0.9.0, which lacks Unlogged: when the last broadcast, and then each bucket of groups, had a message.
+	SentAt []uint64 `handover:"3"`
 
 	GroupLog        []byte `handover:"6"`
 	Roster          []byte `handover:"7"`

@@ -33,9 +33,7 @@ func (c *Conns) Forget(ctx context.Context, who deletion.Users) (users []string,
 			return nil, err
 		}
 	}
-	for _, user := range users {
-		shared.Router.Erase(user)
-	}
+	shared.Router.Erase(who.Names, who.Prefix)
 	shared.Meters.Traffic.Erase(who.Has)
 	shared.Meters.History.Erase(ctx, who.Has)
 	shared.Meters.Closed.Erase(who.Has)

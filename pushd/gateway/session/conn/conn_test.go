@@ -12,8 +12,8 @@ func TestConnStaysSmall(t *testing.T) {
 	if n := unsafe.Sizeof(conn.Conn{}); n != 76 {
 		t.Errorf("Conn has %d bytes, want 76", n)
 	}
-	if n := sessiontest.New(t).Conns.BytesPerConn(); n != 198 {
-		t.Errorf("a connection has %d bytes in all parts, but docs/internals/node.md says 174, and 24 for a sum", n)
+	if n := sessiontest.New(t).Conns.BytesPerConn(); n != 206 {
+		t.Errorf("a connection has %d bytes in all parts, but docs/internals/node.md says 182, and 24 for a sum", n)
 	}
 }
 

@@ -117,7 +117,9 @@ func (r *Records) sessionHash(c *Conn) uint32 { return service.Hash(r.node.Epoch
 // already count as lost. Call it when the end of a connection is decided.
 func (r *Records) NoteDrops(slot uint32, c *Conn) {
 	if untold := int32(c.Queue.Seq - c.Queue.Sent - c.Queue.Count); untold > 0 && c.Is(FlagResume) {
-		r.node.Router.NoteDrops(r.Handle(slot), c.Users, uint32(untold))
+		if log, _ := r.node.Router.UserLog(r.Handle(slot), c.Users); log.Exists() {
+			log.NoteDrops()
+		}
 	}
 }
 

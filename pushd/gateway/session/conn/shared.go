@@ -13,7 +13,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/dispatch"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tap"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tlsconn"
@@ -96,9 +95,10 @@ type Logins struct {
 
 // Fleet is the rest of the fleet.
 type Fleet struct {
-	Others      Others               // nil if the node stands alone
-	DedupWindow func() time.Duration // the knob dedup.window; nil if the node stands alone
-	Dispatch    *dispatch.Dispatcher // nil if no node is named to clients
+	Others   Others               // nil if the node stands alone
+	Dispatch *dispatch.Dispatcher // nil if no node is named to clients
+	// MayMeetLastRelease reports whether a client may bring its position to a node of the release build.Oldest. It may be nil.
+	MayMeetLastRelease func() bool
 }
 
 // Uplink passes the messages of clients to the back end.
@@ -153,9 +153,6 @@ type Inbox interface {
 
 // Others is the other nodes, from which clients come with positions.
 type Others interface {
-	// Recall asks what they hold for a user, and calls then with what router.ResumeFrom needs when
-	// they have answered or are silent. It does not wait; false if there is nobody to ask.
-	Recall(q replay.Request, then func(*replay.Request, *replay.Snapshot)) bool
 	// Announce calls done once the owners of these users and groups route their messages to this
 	// node. confirmed is false if an owner did not reply in time. Announce does not wait, and
 	// returns false, without calling done, if the owners have confirmed already.

@@ -12,7 +12,6 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
@@ -80,7 +79,7 @@ func (d *Delivery) Item(it *reactor.Item) {
 		defer d.queues.Bin().Release(it.Msg)
 		if it.Pos != 0 && d.node.Router.Keeps() {
 			d.history.Buffered(it.H, it.Msg)
-			d.settled(it.Receipt, receipt.Kept) // in the user's replay ring
+			d.settled(it.Receipt, receipt.Kept) // in the user's log
 			return
 		}
 		d.history.Dropped(it.H, it.Msg, push.DropGone)
@@ -88,7 +87,7 @@ func (d *Delivery) Item(it *reactor.Item) {
 		d.settled(it.Receipt, push.DropGone)
 		return
 	}
-	d.settled(it.Receipt, d.positions.ToUser(it.H.Slot(), c, it.Msg, replay.Place{Pos: it.Pos, Skew: it.Skew}))
+	d.settled(it.Receipt, d.positions.ToUser(it.H.Slot(), c, it.Msg, position.Place{Index: it.Pos, Skew: it.Skew}))
 }
 
 // beginLoss lets the losses of one turn share a gap, because all its items were queued before the turn began.

@@ -7,8 +7,8 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
-	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/position"
@@ -20,23 +20,20 @@ import (
 // fanOut is a broadcast or group message that is being delivered on this loop. It visits its receivers in slices, so
 // that other work is not delayed.
 type fanOut struct {
-	msg      slab.Ref       // 0: the message was lost, or must be read from the store
-	stored   uint64         // its position in the store; 0 none
-	hole     bool           // see store.Message.AfterHole
-	index    grouplog.Index // in the group's log; 0 none
-	repeats  grouplog.Log   // the log that has copied the message earlier, if any
-	receipt  uint32
-	late     uint32 // the receipt of an item that arrived after its fan-out had started from the log
-	group    uint32
-	cursor   uint32
-	queued   uint32 // connections that have it so far
-	overdue  bool   // CountOverdue has visited it
-	counted  uint32 // receivers to which it is owed already; see CountOverdue
-	all      bool
-	nodeLoss bool                 // the gap of replay.Activity.SentLoss
-	begun    bool                 // it has had its first slice
-	polls    map[push.Handle]bool // that have it
-	until    uint32               // slots that existed when a broadcast began
+	msg     slab.Ref     // 0: the message was lost, or must be read from the store
+	stored  uint64       // its position in the store; 0 none
+	hole    bool         // see store.Message.AfterHole
+	index   recent.Index // in the group's log; 0 none
+	receipt uint32
+	late    uint32 // the receipt of an item that arrived after its fan-out had started from the log
+	group   uint32
+	cursor  uint32
+	queued  uint32 // connections that have it so far
+	overdue bool   // CountOverdue has visited it
+	counted uint32 // receivers to which it is owed already; see CountOverdue
+	all     bool
+	begun   bool   // it has had its first slice
+	until   uint32 // slots that existed when a broadcast began
 }
 
 func (f *fanOut) message() position.GroupMessage {
@@ -44,7 +41,7 @@ func (f *fanOut) message() position.GroupMessage {
 }
 
 // earlier returns the fan-out of another message to the same receivers. f must not have begun.
-func (f *fanOut) earlier(msg slab.Ref, index grouplog.Index) fanOut {
+func (f *fanOut) earlier(msg slab.Ref, index recent.Index) fanOut {
 	return fanOut{msg: msg, index: index, group: f.group, all: f.all, cursor: f.cursor, until: f.until}
 }
 
@@ -62,7 +59,6 @@ const emptyPerStep = 8192
 func (d *Delivery) startFanOut(it *reactor.Item) {
 	f := fanOut{msg: it.Msg, receipt: it.Receipt, all: it.Kind == reactor.KindAll, until: d.conns.High(), cursor: 1}
 	group, tag := it.Group()
-	f.nodeLoss = f.all && f.msg == 0
 	if !f.all {
 		f.group = group
 		f.cursor = 0
@@ -71,16 +67,16 @@ func (d *Delivery) startFanOut(it *reactor.Item) {
 		f.stored, f.hole = it.StoredSeq(), it.AfterHole()
 		f.receipt = 0
 	} else {
-		d.node.Router.Activity.Dequeued(d.loop.Index, it.Pos)
+		d.node.Router.Dequeued(d.loop.Index, group)
 	}
 	if d.conns.Live() == 0 {
 		if f.all && tag != 0 {
-			d.node.Router.LogOf(0).Skip(d.loop.Index, grouplog.Tag(tag))
+			d.node.Router.LogOf(0).Skip(d.loop.Index, recent.Tag(tag))
 		}
 		d.endFanOut(&f) // nobody to wait for; the loop may be about to end
 		return
 	}
-	if tag != 0 && !d.orderFanOut(&f, grouplog.Tag(tag)) {
+	if tag != 0 && !d.orderFanOut(&f, recent.Tag(tag)) {
 		d.endFanOut(&f)
 		return
 	}
@@ -92,13 +88,9 @@ func (d *Delivery) startFanOut(it *reactor.Item) {
 
 // orderFanOut first starts the fan-outs for earlier messages of a group's log that have not reached this
 // loop. It returns false for a message that was delivered in that way.
-func (d *Delivery) orderFanOut(f *fanOut, tag grouplog.Tag) bool {
+func (d *Delivery) orderFanOut(f *fanOut, tag recent.Tag) bool {
 	log := d.node.Router.LogOf(f.group)
 	if !log.Exists() {
-		return true
-	}
-	if tag == grouplog.Repeat {
-		f.repeats = log
 		return true
 	}
 	step := log.Walk(d.loop.Index, tag)
@@ -117,7 +109,7 @@ func (d *Delivery) orderFanOut(f *fanOut, tag grouplog.Tag) bool {
 		d.fanOuts = append(d.fanOuts, f.earlier(0, 0))
 	}
 	for i, msg := range step.Earlier {
-		d.fanOuts = append(d.fanOuts, f.earlier(msg, f.index-grouplog.Index(len(step.Earlier)-i)))
+		d.fanOuts = append(d.fanOuts, f.earlier(msg, f.index-recent.Index(len(step.Earlier)-i)))
 	}
 	return !step.Late
 }
@@ -201,9 +193,6 @@ func (d *Delivery) endFanOut(f *fanOut) {
 	if f.all {
 		d.positions.Logs().BroadcastEnded()
 	}
-	if f.nodeLoss {
-		d.node.Router.Activity.LossReported()
-	}
 	d.history.FannedOut(f.msg, f.stored, f.queued)
 	if f.msg != 0 {
 		d.queues.Bin().Release(f.msg)
@@ -238,14 +227,11 @@ func (d *Delivery) step(f *fanOut, slice int) (served int, done bool) {
 			return
 		}
 		if typed != nil {
+			d.positions.Turned(slot, c)
 			wanted := d.rooms.Prepare(slot, c, typed, d.node.Messages.Meta(f.msg).At)
 			if !wanted {
 				return
 			}
-		}
-		if f.repeats.Exists() && f.repeats.HasResumed(d.conns.Handle(slot)) {
-			became[push.DropNone]++
-			return
 		}
 		if logs.CatchingUp() && f.msg != 0 {
 			switch logs.Filter(slot, f.message()) {
@@ -257,16 +243,12 @@ func (d *Delivery) step(f *fanOut, slice int) (served int, done bool) {
 				return
 			}
 		}
-		pos := uint32(0)
-		if c.Protocol().Polled {
-			pos = d.toPoll(f, d.conns.Handle(slot), c)
-		}
 		if f.msg == 0 {
 			d.positions.LostOnce(d.conns.Handle(slot))
 			return
 		}
 		d.node.Messages.Retain(f.msg, 1)
-		outcome := logs.Offer(slot, c, f.message(), pos)
+		outcome := logs.Offer(slot, c, f.message())
 		became[outcome]++
 		if f.counted > 0 && outcome != output.LeftOut {
 			f.counted--
@@ -298,26 +280,6 @@ func (d *Delivery) stepAll(f *fanOut, slice int, give func(uint32), served *int)
 		f.cursor++
 	}
 	return f.cursor >= f.until
-}
-
-// toPoll notes that a fan-out comes to a poll, and returns the position that its message has there.
-func (d *Delivery) toPoll(f *fanOut, h push.Handle, c *conn.Conn) (pos uint32) {
-	if f.polls == nil {
-		f.polls = map[push.Handle]bool{}
-	}
-	f.polls[h] = true
-	return d.positions.NumberForPoll(h.Slot(), c, f.message())
-}
-
-// Answered reports the end of a poll, which is complete unless a fan-out has yet to reach it.
-func (d *Delivery) Answered(slot uint32, c *conn.Conn) {
-	h := d.conns.Handle(slot)
-	groups := d.groups.Groups(c.Groups)
-	if !slices.ContainsFunc(d.fanOuts, func(f fanOut) bool {
-		return f.stored == 0 && (f.all || slices.Contains(groups, f.group)) && !f.polls[h]
-	}) {
-		d.positions.PollComplete(slot, c)
-	}
 }
 
 // Stop gives up the fan-outs under way.

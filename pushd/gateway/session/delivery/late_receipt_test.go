@@ -15,7 +15,7 @@ func TestOvertakenMessageIsPendingUntilItsFanOutEnds(t *testing.T) {
 	c.ExpectType("position")
 	logged := func(data string, mark uint64) *reactor.Item {
 		msg, route := r.Node.Router.SendLogged([]byte("room"), r.Message(data, slab.Meta{}), mark)
-		return &reactor.Item{Kind: reactor.KindGroup, H: reactor.ToGroup(route.Group, uint32(route.Tag)), Msg: msg, Pos: route.Place}
+		return &reactor.Item{Kind: reactor.KindGroup, H: reactor.ToGroup(route.Group, uint32(route.Tag)), Msg: msg}
 	}
 	first, second := logged("1", 1), logged("2", 2)
 	outcome := r.Node.Receipts.Open()

@@ -59,7 +59,7 @@ func TestGapForAllClientsIsNotRepeatedOnResume(t *testing.T) {
 	r := sessiontest.New(t)
 	c := r.WS("user=u&resume=1")
 	r.Do(func() {
-		r.Table.Item(&reactor.Item{Kind: reactor.KindAll, Pos: r.Node.Router.SendGap(nil).Place})
+		r.Table.Item(&reactor.Item{Kind: reactor.KindAll, H: reactor.ToGroup(r.Node.Router.Send(nil).Group, 0)})
 		r.Table.Turn()
 	})
 	reportedAt := reactor.MS(r.Node.Clock.Now())

@@ -50,7 +50,7 @@ func (h *Handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 	}
 	if err := h.members.LoginAll(slot, c, id.Users, start.Resume()); err != nil {
 		h.countRefusal(slot, whyRefused(err), &wire.HTTPError{Code: whyRefused(err).String(), Message: err.Error()}, r)
-		h.greet(slot, c, r, "", "", nil) // the client keeps the position that it has
+		h.out.QueueControl(slot, h.respond(slot, c, r, "", nil)("")) // the client keeps the position that it has
 		h.out.End(slot, output.Graceful, whyRefused(err), err.Error())
 		return
 	}
@@ -64,7 +64,7 @@ func (h *Handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 		return router.ByBackEnd
 	})
 	codes, refused := h.members.SubscribeAll(slot, c, r.Subscriptions)
-	start.Finish(h.heartbeat.TimeoutMS(slot, c), func(pos string) { h.greet(slot, c, r, pos, sample, codes) })
+	start.Finish(h.respond(slot, c, r, sample, codes))
 	h.reportLostGroups(slot, c, r)
 	if unbound != nil {
 		h.out.Event(slot, c, protocol.Refused{Code: "group", Message: unbound.Error()})
@@ -94,10 +94,10 @@ func (h *Handshakes) readHistory(slot uint32, c *conn.Conn, r *wire.Request) {
 	}
 }
 
-// greet queues the response head and the hello frame, after the users were
-// logged in: whoever has seen the hello can be reached.
-func (h *Handshakes) greet(slot uint32, c *conn.Conn, r *wire.Request, pos, sample string, codes []string) {
-	hello := protocol.Hello{Conn: h.conns.Handle(slot).String(), Epoch: h.node.Epoch, Heartbeat: h.heartbeat.Interval(slot, c), TTLMS: h.conns.TTLMS(c), RetryMS: r.RetryMS, Pos: pos}
+// respond queues the response head, and returns the function that encodes the hello frame with a position. The users
+// must be logged in: whoever has seen the hello can be reached.
+func (h *Handshakes) respond(slot uint32, c *conn.Conn, r *wire.Request, sample string, codes []string) func(pos string) []byte {
+	hello := protocol.Hello{Conn: h.conns.Handle(slot).String(), Epoch: h.node.Epoch, Heartbeat: h.heartbeat.Interval(slot, c), TTLMS: h.conns.TTLMS(c), RetryMS: r.RetryMS}
 	hello.Sample = sample
 	hello.Incomplete = h.positions.Incomplete(slot, c)
 	hello.AllPositions = c.Is(conn.FlagAllPositions)
@@ -115,7 +115,11 @@ func (h *Handshakes) greet(slot uint32, c *conn.Conn, r *wire.Request, pos, samp
 		users := h.conns.Users(slot)
 		hello.User = users[len(users)-1] // the first login
 	}
-	h.out.QueueControl(slot, c.Protocol().Encode(h.response(c, r), hello))
+	h.out.QueueControl(slot, h.response(c, r))
+	return func(pos string) []byte {
+		hello.Pos = pos
+		return c.Protocol().Encode(h.conns.Scratch(), hello)
+	}
 }
 
 // response returns the head of the response that opens a connection, in the scratch buffer.

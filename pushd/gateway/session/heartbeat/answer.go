@@ -102,7 +102,9 @@ func (h *Heartbeat) Answered(slot uint32) {
 	switch c := h.conns.Conn(slot); {
 	case c.State() != conn.StateOpen:
 	case delay < lateLeast && c.Is(conn.FlagResume) && c.Queue.Count == 0 && !h.hadMessage(c, 2*lateLeast): // the ping came last
-		h.node.Router.Received(h.conns.Handle(slot), c.Users, h.loop.Now())
+		if log, sole := h.node.Router.UserLog(h.conns.Handle(slot), c.Users); sole && log.Exists() {
+			log.Received()
+		}
 	case delay >= lateLeast && h.hadMessage(c, activeMS):
 		h.conns.Overdue(slot, c, "ping", delay)
 		h.conns.Alive(slot, c)

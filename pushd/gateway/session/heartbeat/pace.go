@@ -40,15 +40,6 @@ func (h *Heartbeat) Interval(slot uint32, c *conn.Conn) time.Duration {
 	return h.node.Knobs.Interval[c.Proto()].Get() + h.longer(c.Proto(), h.states[slot].pace.step())
 }
 
-// TimeoutMS returns how long a connection like this one can be dead before its heartbeat fails.
-func (h *Heartbeat) TimeoutMS(slot uint32, c *conn.Conn) uint32 {
-	timeout := h.node.Knobs.Timeout[c.Proto()].Get()
-	if h.states[slot].pace != 0 {
-		timeout += h.longer(c.Proto(), paceSteps)
-	}
-	return uint32(timeout.Milliseconds())
-}
-
 // unacknowledged reports whether data is in flight to a host that has been silent for the given time.
 func (h *Heartbeat) unacknowledged(c *conn.Conn, silence time.Duration) bool {
 	info, ok := h.conns.TCPInfo(c.FD())

@@ -22,7 +22,7 @@ func TestAnsweredPingReleasesOldMessagesOfASoleClient(t *testing.T) {
 				r.Conns.NowMS += 5000
 				r.Heartbeat.SendPing(1, r.Conns.Conn(1))
 				r.Heartbeat.Answered(1)
-				if kept := r.Node.Router.Counts().RingBytes > 0; kept != wantKept {
+				if kept := r.Node.Router.Counts().LogBytes > 0; kept != wantKept {
 					t.Errorf("the message is kept: %v", kept)
 				}
 			})

@@ -11,7 +11,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/position"
@@ -51,7 +50,7 @@ func (m *Set) SetVerifier(verify SubscriptionVerifier) { m.verify = verify }
 
 // LoginAll logs users in, and stops at the first that is refused. It then refuses a revoked token. In this
 // order, a concurrent revocation either is seen here or finds the connection.
-func (m *Set) LoginAll(slot uint32, c *conn.Conn, users []string, resume *replay.Resume) error {
+func (m *Set) LoginAll(slot uint32, c *conn.Conn, users []string, resume *router.Resume) error {
 	for _, user := range users {
 		if err := m.login(slot, c, user, "", true, resume); err != nil {
 			return err
@@ -65,7 +64,7 @@ func (m *Set) LoginAll(slot uint32, c *conn.Conn, users []string, resume *replay
 
 // login makes a user reachable over the connection. info is for the presence groups that it is in already.
 // noLogout says that no user has logged out of the connection.
-func (m *Set) login(slot uint32, c *conn.Conn, user, info string, noLogout bool, resume *replay.Resume) error {
+func (m *Set) login(slot uint32, c *conn.Conn, user, info string, noLogout bool, resume *router.Resume) error {
 	if err := m.access.CheckProtected(c, protocol.UseLogin, user); err != nil {
 		return err
 	}
@@ -95,7 +94,7 @@ func (m *Set) login(slot uint32, c *conn.Conn, user, info string, noLogout bool,
 	return nil
 }
 
-func (m *Set) route(slot uint32, c *conn.Conn, user string, noLogout bool, resume *replay.Resume) (router.Link, error) {
+func (m *Set) route(slot uint32, c *conn.Conn, user string, noLogout bool, resume *router.Resume) (router.Link, error) {
 	if noLogout {
 		return m.node.Router.Login(user, m.conns.Handle(slot), c.Users, resume)
 	}

@@ -1,6 +1,7 @@
 package output
 
 import (
+	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
@@ -11,7 +12,7 @@ import (
 // Control writes a control frame at once if nothing is in its way; what the
 // socket does not take waits in front of all messages.
 func (o *Writer) Control(slot uint32, c *conn.Conn, b []byte) {
-	if !o.HasControl(slot) && c.Queue.HeadOff == 0 && !c.Is(conn.FlagBlocked) && !o.isPaused(slot, c) {
+	if !o.HasControl(slot) && c.Queue.HeadOff == 0 && !c.Is(conn.FlagBlocked) && !o.IsPaused(slot, c) {
 		n, full, err := o.write(slot, c, b)
 		if err != nil {
 			o.End(slot, Abort, push.CloseGone, err.Error())
@@ -94,6 +95,19 @@ func (o *Writer) QueueControl(slot uint32, b []byte) {
 	copy(o.conns.Buffers.Bytes(s.control, need)[s.controlLen:], b)
 	s.controlLen = uint32(need)
 	o.conns.MarkDirty(slot)
+}
+
+// ControlLen returns the bytes of the control frames that wait for a connection's socket.
+func (o *Writer) ControlLen(slot uint32) int { return int(o.states[slot].controlLen) }
+
+// ReplaceControl replaces the control frame between two results of ControlLen. Nothing may have been written since. It
+// reports whether no other frame follows.
+func (o *Writer) ReplaceControl(slot uint32, from, to int, frame []byte) (last bool) {
+	unsent := o.unsentControl(slot)
+	all := slices.Concat(unsent[:from], frame, unsent[to:])
+	o.states[slot].controlLen = 0
+	o.QueueControl(slot, all)
+	return to == len(unsent)
 }
 
 // confirmationBytes is enough for the confirmation of a subscription in any protocol.

@@ -14,6 +14,7 @@ import (
 func (o *Writer) HandOver(slot uint32, c *conn.Conn, d *handover.Conn) {
 	o.states[slot].saveFields(d)
 	o.sums[slot].saveFields(d)
+	d.Proof = string(o.proofOf(slot, c))
 	d.BytesOut = o.states[slot].bytesOut()
 	if o.HasControl(slot) {
 		d.Control = o.unsentControl(slot)
@@ -36,6 +37,9 @@ func (o *Writer) TakeOver(d *handover.Conn) error {
 	var taken sums
 	taken.restoreFields(d)
 	o.setSums(d.Slot, taken)
+	if o.conns.Conn(d.Slot).Is(conn.FlagResume) {
+		o.SetProof(d.Slot, wire.Proof(d.Proof))
+	}
 	return nil
 }
 
@@ -52,7 +56,7 @@ func (o *Writer) frameLen(slot uint32, c *conn.Conn, of *queue.Node) uint32 {
 }
 
 func (o *Writer) frameOf(slot uint32, c *conn.Conn, of *queue.Node) wire.Frame {
-	f := wire.Frame{Seq: of.Seq, Pos: of.Pos, Sum: of.Sum, Epoch: o.node.Epoch, Tail: o.queues.Tail(of)}
+	f := wire.Frame{Seq: of.Seq, Pos: of.Pos, Sum: of.Sum, Epoch: o.node.Epoch, Tail: o.queues.Tail(of), Proof: o.proofOf(slot, c)}
 	if o.beginFrames(slot, c) {
 		for n := o.queues.Head(&c.Queue); n != of; n = o.queues.After(n) {
 			o.positions.Stamp(n, &wire.Frame{})

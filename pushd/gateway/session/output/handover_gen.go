@@ -17,6 +17,14 @@ func (s *state) restoreFields(d *handover.Conn) {
 }
 
 // saveFields copies the numbered fields to d.
+func (s *proof) saveFields(d *handover.Conn) {
+}
+
+// restoreFields copies the numbered fields from d.
+func (s *proof) restoreFields(d *handover.Conn) {
+}
+
+// saveFields copies the numbered fields to d.
 func (s *sums) saveFields(d *handover.Conn) {
 	d.OutputQueued = uint64(s.queued)
 	d.OutputTold = uint64(s.told)

@@ -52,6 +52,7 @@ type Writer struct {
 
 	states    []state             // by slot
 	sums      []sums              // by slot
+	proofs    []proof             // by slot
 	endings   map[uint32]Ending   // of connections that are about to close
 	begun     map[uint32]wire.Pos // by slot, of a partly written frame: a bind or login must not change the rest
 	paused    map[push.Handle]int // see Pause
@@ -94,8 +95,8 @@ func New(r *conn.Records, dialect protocol.Dialect, checkDelivered *atomic.Uint6
 		conns: r, node: r.Node(), loop: r.Loop, queues: r.Queues, groups: groups,
 		dialect: dialect, checkDelivered: checkDelivered,
 		trace: instruments.Trace, tee: instruments.Tee, meter: instruments.Meter, history: instruments.History,
-		states:  conn.NewColumn[state](r),
-		sums:    conn.NewColumn[sums](r),
+		states: conn.NewColumn[state](r),
+		sums:   conn.NewColumn[sums](r), proofs: conn.NewColumn[proof](r),
 		endings: map[uint32]Ending{},
 		begun:   map[uint32]wire.Pos{},
 		paused:  map[push.Handle]int{},
@@ -182,7 +183,7 @@ func short(n, of int, err error) (int, bool, error) {
 // Flush writes as much of a connection's queue as the socket takes: the rest
 // of a frame that is partly in it, then control frames, then messages.
 func (o *Writer) Flush(slot uint32, c *conn.Conn) (empty bool) {
-	if o.isPaused(slot, c) {
+	if o.IsPaused(slot, c) {
 		return false
 	}
 	var out, bytes uint32
@@ -272,7 +273,7 @@ func (o *Writer) beginFrames(slot uint32, c *conn.Conn) bool {
 }
 
 func (o *Writer) gatherFrame(slot uint32, c *conn.Conn, n *queue.Node, skip int) {
-	o.next.one = wire.Frame{Seq: n.Seq, Pos: n.Pos, Sum: n.Sum, Epoch: o.node.Epoch, Tail: o.queues.Tail(n)}
+	o.next.one = wire.Frame{Seq: n.Seq, Pos: n.Pos, Sum: n.Sum, Epoch: o.node.Epoch, Tail: o.queues.Tail(n), Proof: o.proofOf(slot, c)}
 	if o.next.stamped {
 		o.positions.Stamp(n, &o.next.one)
 	}

@@ -22,6 +22,7 @@ func (o *Writer) Unpause(h push.Handle) {
 // Paused returns the number of connections that are paused.
 func (o *Writer) Paused() int { return len(o.paused) }
 
-func (o *Writer) isPaused(slot uint32, c *conn.Conn) bool {
+// IsPaused reports whether the output of a connection is held back.
+func (o *Writer) IsPaused(slot uint32, c *conn.Conn) bool {
 	return len(o.paused) > 0 && c.State() == conn.StateOpen && o.paused[o.conns.Handle(slot)] > 0
 }

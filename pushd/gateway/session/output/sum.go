@@ -42,12 +42,8 @@ func (o *Writer) SumNow(slot uint32, c *conn.Conn) uint64 {
 	return s.queued
 }
 
-// TellSum is SumNow for a position that the client is about to be sent.
-func (o *Writer) TellSum(slot uint32, c *conn.Conn) uint64 {
-	sum := o.SumNow(slot, c)
-	o.setSums(slot, sums{o.sums[slot].queued, sum})
-	return sum
-}
+// TellSum notes that the client is about to be sent the argument of SetSum.
+func (o *Writer) TellSum(slot uint32) { o.StartSum(slot, o.sums[slot].queued) }
 
 // OfferWithSum is Offer for a frame with a position, even if pos is 0.
 func (o *Writer) OfferWithSum(slot uint32, c *conn.Conn, msg slab.Ref, pos uint32) push.DropReason {

@@ -77,5 +77,5 @@ func (o *Writer) writeTogether(slots []uint32) {
 func (o *Writer) plain(slot uint32, c *conn.Conn) bool {
 	return c.State() == conn.StateOpen && !c.Is(conn.FlagBlocked|conn.FlagDead|conn.FlagsTee) && c.Queue.HeadOff == 0 &&
 		c.Queue.Bytes+uint32(o.states[slot].controlLen) <= togetherBytes && !o.conns.TLSConns.Has(slot) && !c.Protocol().Polled &&
-		!o.isPaused(slot, c)
+		!o.IsPaused(slot, c)
 }

@@ -5,7 +5,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -13,8 +12,6 @@ import (
 
 // slowOthers know of somebody when the test says so.
 type slowOthers chan func(sure bool)
-
-func (slowOthers) Recall(replay.Request, func(*replay.Request, *replay.Snapshot)) bool { return false }
 
 func (o slowOthers) Announce(_, _ []string, then func(bool)) bool {
 	o <- then
@@ -58,35 +55,24 @@ func TestABindLeavesAFrameAloneThatIsPartlyWritten(t *testing.T) {
 	}
 }
 
-// recallingPeers record the requests for replay buffers.
-type recallingPeers struct {
-	confirmedPeers
-	requests chan replay.Request
-}
-
-func (p recallingPeers) Recall(q replay.Request, _ func(*replay.Request, *replay.Snapshot)) bool {
-	p.requests <- q
-	return false
-}
-
 func TestPollFromAnotherNodeLosesOnlyItsMemberList(t *testing.T) {
-	peers := recallingPeers{requests: make(chan replay.Request, 1)}
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Fleet.Others = peers })
+	r := sessiontest.New(t)
 	r.Node.Router.Presence.Watch("room")
+	r.Node.Router.Logs.SetInFleet(true)
+	first := r.WS("user=ann&resume=1&gaps=lost&subscribe=room")
+	_, number, _ := strings.Cut(first.Hello.Str("pos"), "-")
 	c := r.Raw()
-	c.Ask("user=ann&last=other-1&gaps=lost&subscribe=room@0123456789abcdef")
-	if q := <-peers.requests; len(q.Groups) > 0 {
-		t.Errorf("any frame to %v would cause a full gap", q.Groups)
-	}
+	c.Ask("user=ann&last=other-" + number + "&gaps=lost&subscribe=room@" + first.ExpectType("position").Str("gpos"))
+	r.Eventually("it waits", r.Waiting(1))
 	r.Send("ann", "1", slab.Meta{})
 	if frames, _ := c.Answer(); len(frames) == 0 || frames[0].Str("reason") != "presence" {
 		t.Errorf("got %v, want a gap for the list first", frames)
 	}
 }
 
-func TestHelloWaitsForTheRecall(t *testing.T) {
-	peers := waitingPeers{finish: make(chan func(), 1)}
-	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Fleet.Others = peers })
+func TestHelloWaitsForTheSearch(t *testing.T) {
+	r := sessiontest.New(t)
+	r.AddSilentPeers()
 	began := time.Now()
 	r.WS("user=ann&resume=1&last=other-1") // returns with the hello, although the other node never responds
 	if waited := time.Since(began); waited < time.Second/2 {

@@ -41,12 +41,11 @@ func (t *Tracker) Followed(slot uint32, c *conn.Conn, change store.FollowChange)
 	}
 	if missed && c.Groups != before || change.Late && !complete {
 		t.Announce(slot, nil, change.In) // the gap must wait until new messages to the groups reach this node
-		t.joinedLate(slot, c)
+		t.incomplete(slot, c)
+		for _, group := range change.In { // a client that loses this frame gets the gap when it resumes
+			t.node.Router.Logs.Groups.Of([]byte(group)).Doubt()
+		}
 	}
-}
-
-func (f *follows) user(slot uint32, c *conn.Conn) string {
-	return f.node.Router.First(f.conns.Handle(slot), c.Users)
 }
 
 func (f *follows) origin(c *conn.Conn, group string) router.Origin {

@@ -6,7 +6,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -143,7 +142,11 @@ func TestFollowThatAMessageHasOvertaken(t *testing.T) {
 					r.Table.Follow(r.Conns.Handle(1), store.FollowChange{User: "u", In: []string{"news"}, Late: late})
 				})
 				if halfOpen {
-					c = r.WS("user=u&group=other&resume=1&last=" + c.Hello.Str("pos"))
+					c = r.WS("user=u&group=other&group=news&resume=1&gpos=@&last=" + c.Hello.Str("pos"))
+					if frame := c.Read(); (frame.Str("type") == "gap") != late {
+						t.Errorf("the first frame is %v", frame)
+					}
+					return
 				}
 				expectGap(r, c, late)
 			})
@@ -171,16 +174,5 @@ func TestOnlyAFollowLimitsAGroupsReplay(t *testing.T) {
 	r.WS("user=u&group=in-token&resume=1&last=" + sessiontest.PositionOf("u", 3))
 	if q := <-in.asked; !slices.Equal(q.Limited, []string{"followed"}) || !slices.Equal(q.Followers, []string{"u"}) {
 		t.Errorf("the read limits %v by the follows of %v", q.Limited, q.Followers)
-	}
-}
-
-func TestRecallSaysIfTheUserFollowsGroups(t *testing.T) {
-	for _, follows := range [][]string{nil, {"news"}} {
-		peers := recallingPeers{requests: make(chan replay.Request, 1)}
-		r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox, s.Fleet.Others = sessiontest.FollowsStore{Groups: follows}, peers })
-		r.WS("user=u&resume=1&last=other-0-7")
-		if q := <-peers.requests; q.Follower != (follows != nil) {
-			t.Errorf("follows %v: request %+v", follows, q)
-		}
 	}
 }

@@ -3,7 +3,6 @@ package position
 import (
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/store"
@@ -18,6 +17,7 @@ func (t *Tracker) Lost(h push.Handle) {
 		t.conns.CountGap(h.Slot(), c, "fleet", 1)
 		t.sendGap(h.Slot(), c, protocol.Gap{})
 		c.Set(conn.FlagMissed)
+		t.logs.renew(h.Slot(), c)
 		t.conns.MarkDirty(h.Slot())
 	}
 }
@@ -27,57 +27,49 @@ func (t *Tracker) incomplete(slot uint32, c *conn.Conn) {
 	t.sendGap(slot, c, protocol.Gap{After: t.stored.frames.position(slot, c)})
 }
 
-// joinedLate reports the messages that followed groups may have had before a connection joined them. A hole in the
-// replay buffer repeats the gap if the frame is lost, so the gap leads past that hole unless a message is before it.
-func (t *Tracker) joinedLate(slot uint32, c *conn.Conn) {
-	gap := protocol.Gap{After: t.stored.frames.position(slot, c)}
-	if c.Is(conn.FlagResume) {
-		user := t.follows.user(slot, c)
-		if !t.follows.awaited(slot) {
-			t.node.Router.MarkIncomplete(user)
-		}
-		hole := t.node.Router.Complete(user, true)
-		if hole == t.states[slot].queued+1 && c.Queue.Count == 0 && !t.behind(slot) {
-			gap.Pos = t.startAt(slot, c, replay.Place{Pos: hole, Skew: t.states[slot].skew})
-		}
-	}
-	t.sendGap(slot, c, gap)
+// hasMissed is the rule for the gap of a login, for a subscription that has no place. A position that is not found gives a
+// gap. A client without a position is spared only if the log shows that there was nothing to miss.
+func (g *Subscriptions) hasMissed(r, user *subscription) bool {
+	isMember := r.reason == "replay"
+	return isMember && !(r.uncovered && user.placed && r.log.UnchangedFor(user.log))
 }
 
 // countReturn measures the service of a client that resumes. Its gap counts if it has lost messages against the
-// operator's intent. Most gaps only say that the node cannot tell, as after a broadcast, or that the client was away
-// for longer than replay.ttl.
-func (t *Tracker) countReturn(slot uint32, c *conn.Conn, q *replay.Resume, last string) {
-	if last != "" && (len(q.Messages) > 0 || q.Gap) {
-		t.conns.CountReturn(slot, c, last, len(q.Messages) > 0)
+// operator's intent. Most gaps only say that the client was away for longer than replay.ttl.
+func (t *Tracker) countReturn(slot uint32, c *conn.Conn, l *login, user *subscription) {
+	// A poll from release 0.9.0 may have no sum, and then gets one gap for the broadcasts.
+	missed := t.logs.first(slot, func(r *subscription) bool {
+		return r.atLogin && !r.placed && t.logs.hasMissed(r, user) && !(r.uncovered && r.group == 0)
+	}) != nil
+	if behind := user.placed && user.place != user.log.End(); behind || !user.placed {
+		t.conns.CountReturn(slot, c, l.last, behind)
 	}
-	pause, known := q.Pause(t.conns.NowMS)
-	nextPoll := q.Poll && known && pause < conn.ReturnTime
+	nextPoll := c.Protocol().Polled && l.user.WasAway && l.user.Away < conn.ReturnTime
 	if nextPoll {
-		t.conns.ContinuePoll(slot, pause)
+		t.conns.ContinuePoll(slot, l.user.Away)
 	}
-	uncounted := max(1, q.Overflow) - min(q.Overflow, q.Dropped)
+	lost, full := uint32(1), false
+	if user.log.Exists() {
+		_, full = user.log.Overflowed()
+		if user.log.TakeDrops() {
+			lost = 0
+		}
+	}
 	switch {
-	case q.Gap && t.node.RouterKnobs.ReplayTTL.Get() < conn.ReturnTime:
-		t.conns.CountGap(slot, c, "replay.ttl", uncounted)
-	case q.Overflow > 0:
-		t.conns.CountGap(slot, c, "replay", uncounted)
-	case q.Gap && nextPoll:
+	case !missed:
+	case t.node.RouterKnobs.ReplayTTL.Get() < conn.ReturnTime:
+		t.conns.CountGap(slot, c, "replay.ttl", lost)
+	case full && user.want != nil && !user.placed:
+		t.conns.CountGap(slot, c, "replay", lost*uint32(max(1, user.log.Lacks(*user.want))))
+	case nextPoll && l.fromHere:
 		t.conns.CountGap(slot, c, "poll", 1)
 	}
 }
 
-// checkReplay sends a gap if the replay buffer lacks messages. The gap leads from the position that the client has
-// sent to start. For a connection that has caught up before, both are empty.
-func (t *Tracker) checkReplay(slot uint32, c *conn.Conn, lacks bool, last, start string) {
-	if !lacks {
-		return
-	}
-	if last == "" && start == "" {
-		last = t.bufferPosition(slot, c)
-	}
-	t.sendGap(slot, c, protocol.Gap{After: last, Pos: start})
-	t.logs.noteConnectionGap(slot)
+// connectionGap sends the gap for the user's log, and for all that shares it. It leads from one position to another,
+// which is empty if the position stays.
+func (t *Tracker) connectionGap(slot uint32, c *conn.Conn, after, pos string) {
+	t.sendGap(slot, c, protocol.Gap{After: after, Pos: pos})
 	if c.Protocol().Polled { // other transports get the last values when they join
 		c.Set(conn.FlagMissed)
 	}
@@ -109,25 +101,54 @@ func (t *Tracker) staleList(slot uint32, c *conn.Conn, group string) {
 	t.out.Event(slot, c, protocol.GroupGap{Reason: "presence", Group: group})
 }
 
-// restart sends a gap for one group, and continues with the messages that its log still has, if there is a log.
-func (g *GroupLogs) restart(slot uint32, c *conn.Conn, r *groupReplay) {
-	if g.lostEarly(r) {
-		g.conns.CountGap(slot, c, "group_log", 1)
+// restart sends the gap for a subscription whose next message is not in its log, and continues with the messages that the
+// log still has, if there is a log.
+func (g *Subscriptions) restart(slot uint32, c *conn.Conn, r *subscription) {
+	t := g.tracker
+	switch {
+	case r.name.IsUser:
+		g.conns.CountGap(slot, c, "replay", 1)
+		before := t.bufferPosition(slot, c)
+		g.skipMissing(slot, c, r)
+		t.connectionGap(slot, c, before, "")
+	case r.implicit:
+		frame := protocol.GroupPosition{Group: r.name.Text, GroupPos: g.skipMissing(slot, c, r)}
+		t.incomplete(slot, c)
+		g.finishRestart(slot, c, r, frame, true)
+	default:
+		if g.lostEarly(r) {
+			g.conns.CountGap(slot, c, "group_log", 1)
+		}
+		if r.want != nil && r.log.Exists() && !r.placed {
+			g.conns.CountReturn(slot, c, r.want.String(), false)
+		}
+		t.sendGap(slot, c, protocol.GroupGap{Reason: r.reason, Group: r.name.Text, GroupPos: g.skipMissing(slot, c, r)})
+		if r.log.Exists() {
+			g.afterGap(slot, r.name.Text)
+		}
 	}
-	gap := protocol.GroupGap{Reason: r.reason, Group: r.name}
-	if r.log.Exists() {
-		gap.GroupPos = g.skipMissing(slot, c, r)
+}
+
+// finishRestart follows the connection's gap for an implicit subscription. The frame has no position if the client must
+// discard its own.
+func (g *Subscriptions) finishRestart(slot uint32, c *conn.Conn, r *subscription, frame protocol.GroupPosition, missed bool) {
+	if g.needsFrame(r) {
+		g.out.Event(slot, c, frame)
+		r.owesPosition = frame.GroupPos == ""
 	}
-	g.tracker.sendGap(slot, c, gap)
+	if missed && r.group != 0 && !r.uncovered { // an uncovered group has sent its last value at the join
+		g.afterGap(slot, r.name.Text)
+	}
 }
 
 // lostEarly reports whether a gap in a group stands for messages that the log should still have had. Other gaps follow
 // an absence of more than replay.ttl, or only say that the node cannot tell.
-func (g *GroupLogs) lostEarly(r *groupReplay) bool {
+func (g *Subscriptions) lostEarly(r *subscription) bool {
 	if !r.log.Exists() {
 		return r.reason == "replay" // a refused subscription counts by itself
 	}
-	return r.placed || r.log.Overflowed(conn.ReturnTime) || g.node.RouterKnobs.ReplayTTL.Get() < conn.ReturnTime
+	age, full := r.log.Overflowed()
+	return r.placed || full && age < conn.ReturnTime || g.node.RouterKnobs.ReplayTTL.Get() < conn.ReturnTime
 }
 
 // Removed notifies a resumable connection that a back end has taken it out of a group.

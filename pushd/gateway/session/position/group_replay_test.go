@@ -14,7 +14,7 @@ import (
 func logged(r *sessiontest.Rig, group, data string, mark uint64) (post func()) {
 	msg, route := r.Node.Router.SendLogged([]byte(group), r.Message(data, slab.Meta{}), mark)
 	return func() {
-		r.Loop.Post([]reactor.Item{{Kind: reactor.KindGroup, H: reactor.ToGroup(route.Group, uint32(route.Tag)), Msg: msg, Pos: route.Place}})
+		r.Loop.Post([]reactor.Item{{Kind: reactor.KindGroup, H: reactor.ToGroup(route.Group, uint32(route.Tag)), Msg: msg}})
 	}
 }
 

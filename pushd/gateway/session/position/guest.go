@@ -59,5 +59,5 @@ func (s *Start) finishGuest(greet func(pos string)) {
 		start = string(wire.Pos{Epoch: t.node.Epoch}.Append(nil))
 	}
 	greet("") // the gap has the position
-	t.checkReplay(s.slot, s.conn, true, s.request.Last, start)
+	t.connectionGap(s.slot, s.conn, s.request.Last, start)
 }

@@ -1,7 +1,7 @@
 package position
 
 import (
-	"time"
+	"math"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
@@ -10,12 +10,9 @@ import (
 // Quiesce ends the waits that the successor of an upgrade cannot continue. It calls finishFanOuts before it checks
 // which connections are behind a group's log.
 func (t *Tracker) Quiesce(finishFanOuts func()) {
-	t.stopRecalls()
+	t.endPauses(math.MaxInt64)
 	finishFanOuts()
 	t.logs.stop()
-	for slot := range t.replaying {
-		t.conns.Due(slot, conn.DueReplay, time.Millisecond) // see InheritReplay
-	}
 }
 
 // HandOver describes the positions of a connection for the successor.
@@ -27,14 +24,11 @@ func (t *Tracker) HandOver(slot uint32, d *handover.Conn) {
 
 // TakeOver restores the positions of a connection whose users, groups and queue have been restored.
 func (t *Tracker) TakeOver(c *conn.Conn, d *handover.Conn) {
-	t.states[d.Slot] = state{}
+	t.states[d.Slot] = Place{}
 	t.states[d.Slot].restoreFields(d)
 	t.logs.takeOverSum(c, d)
 	t.stored.takeOver(d.Slot, c, d.Mail)
 }
-
-// InheritReplay continues an unfinished replay, which the predecessor hands over as the deadline conn.DueReplay.
-func (t *Tracker) InheritReplay(slot uint32) { t.replaying[slot] = true }
 
 // Serve continues to deliver stored messages to a connection, once this process owns it.
 func (t *Tracker) Serve(slot uint32, c *conn.Conn) { t.stored.serve(slot, c) }

@@ -3,7 +3,7 @@
 package position
 
 import (
-	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
+	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 	"github.com/pushfleet/pushfleet/pushd/memory/handover"
 )
 
@@ -14,17 +14,17 @@ func (s *sumState) saveFields(d *handover.Conn) {
 
 // restoreFields copies the numbered fields from d.
 func (s *sumState) restoreFields(d *handover.Conn) {
-	s.broadcasts = grouplog.Position(d.PositionBroadcasts)
+	s.broadcasts = recent.Position(d.PositionBroadcasts)
 }
 
 // saveFields copies the numbered fields to d.
-func (s *state) saveFields(d *handover.Conn) {
-	d.PositionQueued = uint64(s.queued)
-	d.PositionSkew = uint64(s.skew)
+func (s *Place) saveFields(d *handover.Conn) {
+	d.PositionIndex = uint64(s.Index)
+	d.PositionSkew = uint64(s.Skew)
 }
 
 // restoreFields copies the numbered fields from d.
-func (s *state) restoreFields(d *handover.Conn) {
-	s.queued = uint32(d.PositionQueued)
-	s.skew = uint32(d.PositionSkew)
+func (s *Place) restoreFields(d *handover.Conn) {
+	s.Index = uint32(d.PositionIndex)
+	s.Skew = uint32(d.PositionSkew)
 }

@@ -10,7 +10,7 @@ import (
 
 // A login is incomplete if the node cannot learn from the store which groups the user follows. The hello says so. The
 // connection joins these groups later, reads their stored messages, and gets a gap for their ordinary messages. If the
-// client disconnects before that, the mark on its replay buffer gives it the gap when it resumes.
+// client disconnects before that, it gets the gap when it resumes, because its positions do not cover these groups.
 
 // Incomplete reports whether a connection may lack groups that its users follow.
 func (t *Tracker) Incomplete(slot uint32, c *conn.Conn) bool {
@@ -44,28 +44,6 @@ func (f *follows) awaited(slot uint32) bool {
 	return b != nil && b.unbound
 }
 
-// markIfAwaited marks the replay buffer of a connection that gets positions without being in its followed groups.
-func (f *follows) markIfAwaited(slot uint32, c *conn.Conn) {
-	if c.Is(conn.FlagResume) && f.awaited(slot) {
-		f.node.Router.MarkIncomplete(f.user(slot, c))
-	}
-}
-
-// checkLogin returns false if a follower's position is from an incomplete login.
-func (f *follows) checkLogin(s *Start) (complete bool) {
-	if !f.stored.table.exists() || !f.stored.table.has(s.slot) || f.awaited(s.slot) {
-		f.markIfAwaited(s.slot, s.conn)
-		return true
-	}
-	missed := f.mayHaveMessages(s.followed)
-	hole := f.node.Router.Complete(s.users[0], missed)
-	if hole != 0 {
-		s.resume.Gap = s.resume.Gap || s.resume.HasPos
-		s.resume.SkipHole(hole)
-	}
-	return !missed || hole == 0 && coversStore(s.position)
-}
-
 // coversStore is false for a position whose node had not found the store, and so had joined no followed groups.
 func coversStore(p wire.Pos) bool {
 	return p.Stored|p.Groups|p.Came != 0
@@ -76,14 +54,10 @@ func (f *follows) complete(slot uint32, c *conn.Conn) {
 	for _, user := range f.followers(slot) {
 		f.tracker.Followed(slot, c, store.FollowChange{User: user, In: f.tracker.FollowedGroups(user)})
 	}
-	if c.Is(conn.FlagResume) {
-		user := f.user(slot, c)
-		f.node.Router.Complete(user, f.mayHaveMessages(f.tracker.FollowedGroups(user)))
-	}
 }
 
 // mayHaveMessages is false if the groups have had no ordinary message. Only a node without peers sees all messages.
 func (f *follows) mayHaveMessages(groups []string) bool {
 	alone := f.tracker.others == nil || f.store.Inbox.Alone()
-	return len(groups) > 0 && (!alone || slices.ContainsFunc(groups, f.node.Router.Activity.EverSent))
+	return len(groups) > 0 && (!alone || slices.ContainsFunc(groups, f.node.Router.Logs.MayHaveHadMessage))
 }

@@ -1,9 +1,9 @@
 package position_test
 
 import (
+	"sync/atomic"
 	"testing"
 
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
 	"github.com/pushfleet/pushfleet/pushd/store"
@@ -11,10 +11,6 @@ import (
 
 // confirmedPeers are other nodes that have confirmed all subscriptions.
 type confirmedPeers struct{}
-
-func (confirmedPeers) Recall(replay.Request, func(*replay.Request, *replay.Snapshot)) bool {
-	return false
-}
 
 func (confirmedPeers) Announce(_, _ []string, _ func(bool)) bool { return false }
 
@@ -25,7 +21,7 @@ func TestFollowerThatResumesBeforeTheStoreIsOpen(t *testing.T) {
 				in := &sessiontest.LateStore{Acks: map[string]uint64{}}
 				r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox, s.Fleet.Others = in, peers })
 				if missed {
-					r.Node.Router.Send([]byte("news"))
+					r.SendLogged("news", 1)
 				}
 				c := r.WS("user=u&resume=1&last=" + sessiontest.PositionOf("u", 100))
 				r.Do(func() {
@@ -49,25 +45,32 @@ func TestFollowerThatResumesBeforeTheStoreIsOpen(t *testing.T) {
 	f("in a fleet", confirmedPeers{}, false, true)
 }
 
-// openingInbox opens right after the first lookup of a user's follows.
-type openingInbox struct{ sessiontest.LateStore }
+// openingInbox opens right after the first lookup of a user's follows, once it is armed.
+type openingInbox struct {
+	sessiontest.LateStore
+	armed atomic.Bool
+}
 
 func (in *openingInbox) Follows(user string) []string {
 	groups := in.LateStore.Follows(user)
 	in.Mu.Lock()
 	defer in.Mu.Unlock()
-	in.Open = true
+	in.Open = in.armed.Load()
 	return groups
 }
 
 func TestFollowsThatLoadDuringTheLogin(t *testing.T) {
 	for _, missed := range []bool{false, true} {
-		in := &openingInbox{sessiontest.LateStore{Acks: map[string]uint64{}}}
+		in := &openingInbox{LateStore: sessiontest.LateStore{Acks: map[string]uint64{}}}
 		r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox = in })
+		first := r.WS("user=u&resume=1&last=" + sessiontest.PositionOf("u", 100))
+		first.Conn.Close()
+		r.Eventually("disconnected", func() bool { return r.Table.Live() == 0 })
 		if missed {
-			r.Node.Router.Send([]byte("news"))
+			r.SendLogged("news", 1)
 		}
-		c := r.WS("user=u&resume=1&last=" + sessiontest.PositionOf("u", 100))
+		in.armed.Store(true)
+		c := r.WS("user=u&resume=1&last=" + first.Hello.Str("pos"))
 		if missed {
 			c.ExpectType("gap")
 		}

@@ -17,7 +17,7 @@ func routed(r *sessiontest.Rig, user, data string) []reactor.Item {
 	var items []reactor.Item
 	for _, h := range hs {
 		r.Node.Messages.Retain(ref, 1)
-		items = append(items, reactor.Item{H: h, Msg: ref, Pos: pos.Pos})
+		items = append(items, reactor.Item{H: h, Msg: ref, Pos: uint32(pos.Index)})
 	}
 	r.Node.Messages.Release(ref)
 	return items

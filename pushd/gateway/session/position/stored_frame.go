@@ -72,7 +72,7 @@ func (fr *frames) position(slot uint32, c *conn.Conn) string {
 		return ""
 	}
 	epoch := wire.EpochWithSum(fr.node.Epoch, fr.out.SumNow(slot, c))
-	return string(wire.Pos{Epoch: epoch, N: p.pos, Stored: p.stored, Groups: p.groups, Came: p.came, Owner: wire.OwnerOf(p.user)}.Append(nil))
+	return string(wire.Pos{Epoch: epoch, N: p.pos, Stored: p.stored, Groups: p.groups, Came: p.came, Owner: wire.OwnerOf(p.user), Proof: fr.out.Proof(slot)}.Append(nil))
 }
 
 // BeginFrames implements output.Positions.

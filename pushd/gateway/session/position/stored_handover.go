@@ -108,7 +108,6 @@ func (m *Mailboxes) serve(slot uint32, c *conn.Conn) {
 	if m.store.Inbox.Keeps() {
 		m.addMissing(slot, c)
 	}
-	m.tracker.follows.markIfAwaited(slot, c)
 }
 
 func (m *Mailboxes) addMissing(slot uint32, c *conn.Conn) {
@@ -119,7 +118,7 @@ func (m *Mailboxes) addMissing(slot uint32, c *conn.Conn) {
 		b := m.add(slot, tag)
 		if b != nil {
 			b.Came = store.CameFirst
-			b.pos = m.tracker.states[slot].place().Number()
+			b.pos = m.tracker.states[slot].number()
 			b.unbound = tag == toGroups
 			if b.unbound {
 				m.tracker.admissions.postpone(b, 0)

@@ -77,7 +77,7 @@ func (m *Mailboxes) ToMember(slot uint32, c *conn.Conn, msg slab.Ref, seq uint64
 // take queues a new message. If the mailbox is behind or may have missed a message, or if the queue is full, the
 // message is read from the store later.
 func (m *Mailboxes) take(slot uint32, c *conn.Conn, b *mailbox, msg slab.Ref, seq uint64, afterHole bool) {
-	blocked := afterHole || m.tracker.recalling(slot) || !m.queues.Room(&c.Queue, int(m.node.Messages.Meta(msg).Len))
+	blocked := afterHole || m.tracker.resuming(slot) || !m.queues.Room(&c.Queue, int(m.node.Messages.Meta(msg).Len))
 	switch b.Live(seq, blocked) {
 	case cursor.Deliver:
 		m.backlog.put(slot, c, b, msg, seq, false)

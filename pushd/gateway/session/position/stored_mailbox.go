@@ -18,7 +18,7 @@ type mailbox struct {
 	unrecorded    uint64      `handover:"rebuilt"`  // of groups: if not 0, the start of admissions that the store lacks
 	marks         [4]uint64   `handover:"via Mail"` // positions that were written and not acknowledged
 	seqs          [4]uint32   `handover:"via Mail"` // the numbers of the frames that carried marks
-	pos           uint32      `handover:"via Mail"` // the number of the last ordinary message that was written; see replay.Place
+	pos           uint32      `handover:"via Mail"` // the number of the last ordinary message that was written; see Place
 	next          uint32      `handover:"rebuilt"`  // the connection's next mailbox
 	waiting       uint16      `handover:"rebuilt"`  // messages in the queue
 	marked        uint8       `handover:"via Mail"` // entries in marks

@@ -71,7 +71,7 @@ func (r *backlog) step() {
 // read starts the reads that a connection needs, and reports whether it needs any.
 func (r *backlog) read(e conn.Entry) (asked bool) {
 	c := r.conns.Conn(e.Slot)
-	if c.Gen() != e.Gen || !c.Receiving() || r.tracker.recalling(e.Slot) {
+	if c.Gen() != e.Gen || !c.Receiving() || r.tracker.resuming(e.Slot) {
 		return false
 	}
 	for b := range r.table.of(e.Slot) {

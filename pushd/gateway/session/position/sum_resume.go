@@ -5,7 +5,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
-	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
+	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
@@ -13,58 +13,60 @@ import (
 // sumSearch looks for the positions that a client's sum stands for. If it fails, its subscriptions stay without a
 // place, and get one gap together.
 type sumSearch struct {
-	*GroupLogs
+	*Subscriptions
 	handle  push.Handle
-	sum     grouplog.Sum
-	replays []*groupReplay
+	sum     recent.Sum
+	replays []*subscription
 	// The first replays must be in the sum. The others have a position of their own in the request, and the sum may
 	// lack them or not: that depends on the client's previous request.
 	required int
 	// asks are the ways in which the other nodes may yet help.
-	asks []func(log grouplog.Log, done func())
+	asks []func(log recent.Log, done func())
 }
 
-func (g *GroupLogs) resumeBySum(slot uint32) {
-	s := &sumSearch{GroupLogs: g, handle: g.conns.Handle(slot), sum: grouplog.Sum{Value: g.loginSum, Mask: wire.SumMask}}
-	s.asks = append(s.asks, func(log grouplog.Log, done func()) { log.Search(nil, done) }, grouplog.Log.SearchOlder)
-	var optional []*groupReplay
+func (g *Subscriptions) resumeBySum(slot uint32) {
+	s := &sumSearch{Subscriptions: g, handle: g.conns.Handle(slot), sum: recent.Sum{Value: g.loginSum, Mask: wire.SumMask}}
+	s.asks = append(s.asks, func(log recent.Log, done func()) { log.Search(nil, done) }, recent.Log.SearchOlder)
+	var optional []*subscription
 	for _, r := range g.starting[s.handle] {
 		switch {
-		case r.want != 0 && r.log.Exists():
+		case r.want != nil && r.log.Exists() && !r.name.IsUser:
 			optional = append(optional, r)
 		case r.bySum:
 			s.replays = append(s.replays, r)
 		}
 	}
 	s.required, s.replays = len(s.replays), append(s.replays, optional...)
-	if slices.ContainsFunc(s.replays, func(r *groupReplay) bool { return !r.log.Exists() }) { // the node has too many logs
+	if !g.node.Router.Logs.InFleet() || slices.ContainsFunc(s.replays, func(r *subscription) bool { return !r.log.Exists() }) {
 		s.asks = nil
 	}
 	s.try()
 }
 
 // positions returns those of the first replays, or nil.
-func (s *sumSearch) positions() []grouplog.Position {
-	logs, rest := make([]grouplog.Log, len(s.replays)), s.sum
+func (s *sumSearch) positions() []recent.Position {
+	logs, rest := make([]recent.Log, len(s.replays)), s.sum
 	for i, r := range s.replays {
 		if logs[i] = r.log; !r.log.Exists() {
 			return nil
 		}
-		rest.Value -= uint64(r.want)
+		if i >= s.required {
+			rest.Value -= uint64(*r.want)
+		}
 	}
-	found := grouplog.FindSum(logs[:s.required], s.sum)
+	found := recent.FindSum(logs[:s.required], s.sum)
 	if found != nil || len(logs) == s.required {
 		return found
 	}
-	if found = grouplog.FindSum(logs[:s.required], rest); found != nil {
+	if found = recent.FindSum(logs[:s.required], rest); found != nil {
 		return found
 	}
-	return grouplog.FindSum(logs, s.sum) // the positions in the request are outdated
+	return recent.FindSum(logs, s.sum) // the positions in the request are outdated
 }
 
 func (s *sumSearch) try() {
 	slot, c := s.handle.Slot(), s.conns.At(s.handle)
-	if c == nil || !slices.ContainsFunc(s.starting[s.handle], func(r *groupReplay) bool { return slices.Contains(s.replays, r) }) {
+	if c == nil || !slices.ContainsFunc(s.starting[s.handle], func(r *subscription) bool { return slices.Contains(s.replays, r) }) {
 		return // the session has ended
 	}
 	found := s.positions()
@@ -76,11 +78,11 @@ func (s *sumSearch) try() {
 		r.searches = searches
 		switch {
 		case i < len(found):
-			r.want = found[i]
+			r.want = &found[i]
 			s.find(s.handle, r)
 		case i >= s.required && !searches:
-			r.bySum, r.implicit, r.owesPosition = false, false, false
-			s.locate(slot, c, r)
+			r.bySum, r.implicit, r.atLogin, r.owesPosition = false, false, false, false
+			s.locate(slot, r)
 		}
 	}
 	if searches {
@@ -88,9 +90,9 @@ func (s *sumSearch) try() {
 		return
 	}
 	if found == nil {
-		s.conns.CountReturn(slot, c, grouplog.Position(s.sum.Value).String(), false)
+		s.conns.CountReturn(slot, c, recent.Position(s.sum.Value).String(), false)
 	}
-	s.conns.MarkDirty(slot)
+	s.searched(slot, c)
 }
 
 func (s *sumSearch) ask() {
@@ -109,19 +111,19 @@ func (s *sumSearch) ask() {
 
 // replayTogether queues the messages that a client with a sum has missed, in the order of their arrival. Its sum can
 // then be found again at any point. Once nothing is left, or a log fails, the subscriptions continue on their own.
-func (g *GroupLogs) replayTogether(slot uint32, c *conn.Conn) {
-	if !g.hasSum(slot, c) || g.tracker.recalling(slot) || c.Is(conn.FlagDead|conn.FlagBlocked) {
+func (g *Subscriptions) replayTogether(slot uint32, c *conn.Conn) {
+	if !g.hasSum(slot, c) || g.tracker.resuming(slot) || c.Is(conn.FlagDead|conn.FlagBlocked) {
 		return
 	}
-	all := slices.DeleteFunc(slices.Clone(g.starting[g.conns.Handle(slot)]), func(r *groupReplay) bool { return !r.bySum })
-	if slices.ContainsFunc(all, func(r *groupReplay) bool { return r.searches }) {
+	all := slices.DeleteFunc(slices.Clone(g.starting[g.conns.Handle(slot)]), func(r *subscription) bool { return !r.bySum })
+	if slices.ContainsFunc(all, func(r *subscription) bool { return r.searches }) {
 		return
 	}
-	behind := slices.DeleteFunc(slices.Clone(all), func(r *groupReplay) bool { return !r.placed })
+	behind := slices.DeleteFunc(slices.Clone(all), func(r *subscription) bool { return !r.placed })
 	for {
-		var next *groupReplay
-		var oldest grouplog.Arrival
-		behind = slices.DeleteFunc(behind, func(r *groupReplay) bool {
+		var next *subscription
+		var oldest recent.Arrival
+		behind = slices.DeleteFunc(behind, func(r *subscription) bool {
 			at, ok := r.log.Next(r.place)
 			if ok && (next == nil || at.Before(oldest)) {
 				next, oldest = r, at

@@ -1,13 +1,10 @@
 // Package position owns the positions of a loop's connections, and decides when a client gets a gap.
 //
-// A position never passes a message that was neither queued nor covered by a gap. Messages come from three sources:
-// the user's replay buffer (buffer.go), the logs of groups (GroupLogs) and the store (Mailboxes). Other packages
-// only report events, such as a login, a message or an empty queue. All gaps are sent in gap.go.
+// A position never passes a message that was neither queued nor covered by a gap. Messages come from two sources: the
+// logs of package recent (Subscriptions) and the store (Mailboxes). Other packages only report events, such as a login, a
+// message or an empty queue. All gaps are sent in gap.go.
 //
 // Messages that a connection's queue drops are a separate case: package output reports them by their frame numbers.
-//
-// A login that lacks the user's follows marks the user's replay buffer. The mark moves with the buffer, and becomes a
-// gap for a follower once the follows are known (incomplete.go).
 //
 // A connection that reads group messages from the store gets only messages that its node has already seen in the
 // stream. Until a node has opened the store and read which groups the user follows, a connection keeps the position
@@ -16,10 +13,8 @@ package position
 
 import (
 	"github.com/pushfleet/pushfleet/internal/api/push"
-	"github.com/pushfleet/pushfleet/pushd/gateway/grouplog"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
-	"github.com/pushfleet/pushfleet/pushd/gateway/replay"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
@@ -39,33 +34,23 @@ type Tracker struct {
 	groups *router.Members
 
 	stored  *Mailboxes
-	logs    *GroupLogs
+	logs    *Subscriptions
 	follows *follows
-	retries retries
-	brought brought
 
 	admissions admissions
 	revoked    func(slot uint32, c *conn.Conn) error // see Attach
 
-	states    []state                 // by slot
-	replaying map[uint32]bool         // slots whose replay continues as their queue drains
-	recalls   map[push.Handle]*recall // connections that wait for another node's replay buffer
-	notified  map[push.Handle]bool    // see LostOnce
-	resends   map[uint32]resend       // by slot
-	pollWaits map[uint32]pollWait     // by slot
+	states    []Place                // by slot
+	logins    map[push.Handle]*login // that wait for other nodes
+	owed      map[uint32]bool        // slots whose client has not been sent its position; see tell
+	turned    map[uint32]bool        // slots that have had a join or leave frame since their turn
+	notified  map[push.Handle]bool   // see LostOnce
+	resends   map[uint32]resend      // by slot
+	pollWaits map[uint32]pollWait    // by slot
+
+	lastRelease    func() bool // see conn.Fleet
+	resumesAtLogin bool        // during the first read of a login
 }
-
-// state is the position of one connection. It has 8 bytes.
-//
-//handover:state
-type state struct {
-	queued uint32 `handover:"20"` // the position in the replay buffer of the last queued message
-	skew   uint32 `handover:"91"` // see replay.Place
-}
-
-func (s *state) place() replay.Place { return replay.Place{Pos: s.queued, Skew: s.skew} }
-
-func (s *state) moveTo(at replay.Place) { s.queued, s.skew = at.Pos, at.Skew }
 
 // JoinFunc adds a connection to a group.
 type JoinFunc func(slot uint32, c *conn.Conn, group string, origin router.Origin) error
@@ -74,13 +59,13 @@ type JoinFunc func(slot uint32, c *conn.Conn, group string, origin router.Origin
 func New(r *conn.Records, messages *conn.Store, access *conn.Access, fleet conn.Fleet, out *output.Writer, groups *router.Members, record *instrument.History) (*Tracker, error) {
 	t := &Tracker{
 		conns: r, node: r.Node(), loop: r.Loop, queues: r.Queues, out: out, groups: groups,
-		store: messages, access: access, others: fleet.Others,
-		states:    conn.NewColumn[state](r),
-		replaying: map[uint32]bool{},
-		recalls:   map[push.Handle]*recall{},
+		store: messages, access: access, others: fleet.Others, lastRelease: fleet.MayMeetLastRelease,
+		states:    conn.NewColumn[Place](r),
+		logins:    map[push.Handle]*login{},
+		owed:      map[uint32]bool{},
+		turned:    map[uint32]bool{},
 		resends:   map[uint32]resend{},
 		pollWaits: map[uint32]pollWait{},
-		brought:   brought{bySlot: map[uint32]broughtIDs{}},
 	}
 	t.follows = &follows{conns: r, node: r.Node(), store: messages, tracker: t}
 	t.admissions = admissions{tracker: t}
@@ -90,12 +75,10 @@ func New(r *conn.Records, messages *conn.Store, access *conn.Access, fleet conn.
 	}
 	t.stored = stored
 	t.follows.stored = stored
-	t.retries = retries{node: t.node, window: fleet.DedupWindow, bySlot: map[uint32]map[messageID]*firstAttempt{}}
-	t.logs = &GroupLogs{
+	t.logs = &Subscriptions{
 		conns: r, node: r.Node(), loop: r.Loop, queues: r.Queues, tracker: t, out: out,
-		starting: map[push.Handle][]*groupReplay{},
+		starting: map[push.Handle][]*subscription{},
 		sums:     conn.NewColumn[sumState](r),
-		polls:    map[push.Handle][]grouplog.Log{},
 	}
 	return t, nil
 }
@@ -114,8 +97,8 @@ func (t *Tracker) Close() error { return t.stored.close() }
 // Stored returns the positions in the store.
 func (t *Tracker) Stored() *Mailboxes { return t.stored }
 
-// Logs returns the positions in the logs of groups.
-func (t *Tracker) Logs() *GroupLogs { return t.logs }
+// Logs returns the positions in the logs.
+func (t *Tracker) Logs() *Subscriptions { return t.logs }
 
 // UserAdded starts the stored messages and followed groups of a user who has logged in. further is set if the
 // connection has other users. After the error router.ErrGroups, the connection must be closed.
@@ -128,6 +111,7 @@ func (t *Tracker) UserAdded(slot uint32, c *conn.Conn, user string, further bool
 	}
 	_, err := t.follows.join(slot, c, t.FollowedGroups(user))
 	if further {
+		t.out.SetProof(slot, "")
 		c.Clear(conn.FlagResume) // a position belongs to one user
 	}
 	return err
@@ -158,14 +142,21 @@ func (t *Tracker) GroupLeft(slot uint32, group string) {
 func (t *Tracker) Leave(slot uint32, c *conn.Conn) {
 	t.stored.shards.eachName(slot, c, t.stored.shards.removeName)
 	t.stored.removeAll(slot)
-	t.logs.leaveAll(slot)
+	h := t.conns.Handle(slot)
+	delete(t.logs.starting, h)
+	if l := t.logins[h]; l != nil {
+		t.endPause(h, l)
+		delete(t.logins, h)
+	}
+	if c.Is(conn.FlagResume) {
+		t.out.SetProof(slot, "")
+	}
 	t.logs.setSumState(slot, sumState{})
 	t.out.StartSum(slot, 0)
-	delete(t.replaying, slot)
+	delete(t.owed, slot)
+	delete(t.turned, slot)
 	delete(t.resends, slot)
 	delete(t.pollWaits, slot)
-	delete(t.retries.bySlot, slot)
-	delete(t.brought.bySlot, slot)
 }
 
 // Announce pauses a connection's output until the other nodes route the messages of these users and groups to this
@@ -191,24 +182,23 @@ func (t *Tracker) Announce(slot uint32, users, groups []string) {
 // Refill continues the sources in which a connection is behind. Call it after each flush; empty says that the flush
 // has written everything. Refill reports whether the output is still empty.
 func (t *Tracker) Refill(slot uint32, c *conn.Conn, empty bool) bool {
-	if t.isReplaying(slot) && c.Receiving() && c.Queue.Count == 0 {
-		t.continueReplay(slot, c)
-		return false
+	if len(t.logins) > 0 && !t.out.IsPaused(slot, c) {
+		if l := t.logins[t.conns.Handle(slot)]; l != nil {
+			l.greeted = true
+		}
 	}
 	if !empty {
 		return false
 	}
 	t.stored.backlog.drained(slot)
-	return !t.logs.advance(slot, c) && !t.resendLast(slot, c) && !t.logs.tellSum(slot, c)
+	return !t.logs.advance(slot, c) && !t.resendLast(slot, c) && !t.tell(slot, c)
 }
 
 // Tick does the periodic work.
 func (t *Tracker) Tick() {
 	t.stored.backlog.retry()
 	t.admissions.tick()
-	t.endOverduePauses()
-	t.retries.expire(t.loop.Now())
-	t.brought.expire(t.loop.Now())
+	t.endPauses(t.loop.Now())
 }
 
 // Due handles the deadlines conn.DueStore and conn.DueReplay.
@@ -216,6 +206,7 @@ func (t *Tracker) Due(slot uint32, c *conn.Conn, kind uint8) {
 	if kind == conn.DueStore {
 		t.stored.due.schedule(slot)
 	} else if c.State() == conn.StateOpen {
+		t.inheritReplay(slot, c)
 		t.conns.MarkDirty(slot)
 	}
 }
@@ -228,3 +219,6 @@ func (t *Tracker) groupsOf(c *conn.Conn) []string {
 	}
 	return names
 }
+
+// issuesProofs is false while a client may meet a node that refuses a position with a wire.Proof.
+func (t *Tracker) issuesProofs() bool { return t.lastRelease == nil || !t.lastRelease() }

@@ -33,7 +33,13 @@ func TestClientThatDisconnectsBeforeJoiningItsFollowedGroups(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			in := &followsInbox{sessiontest.LateStore{Acks: map[string]uint64{}}, s.follows}
 			r := sessiontest.StartWith(t, false, func(shared *conn.Shared) { shared.Store.Inbox, shared.Fleet.Others = in, s.peers })
+			if s.peers != nil {
+				r.AddEmptyPeers()
+			}
 			c := r.WS("user=u&resume=1" + s.last)
+			if s.peers != nil && s.last != "" {
+				c.ExpectType("gap") // no node knows that position
+			}
 			r.Send("u", "1", slab.Meta{})
 			pos := c.ExpectData("1").Str("pos")
 			disconnect := func() {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/store"
@@ -220,4 +221,38 @@ func GatewayRig(t *testing.T, known ...string) (*Rig, *GatewayStore) {
 		in.known[name] = true
 	}
 	return StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox = in }), in
+}
+
+// silentPeers are nodes that never answer a query about their logs.
+type silentPeers struct{ recent.Peers }
+
+func (silentPeers) Changed(recent.Name)                {}
+func (silentPeers) Offer(recent.Name, recent.Position) {}
+func (silentPeers) TrustsHeld() bool                   { return true }
+
+func (silentPeers) AskLogs(recent.Name, string, []byte, func(), func([][]byte, bool, time.Duration)) bool {
+	return true
+}
+
+// AddSilentPeers puts the node into a fleet in which no search for a position ends.
+func (r *Rig) AddSilentPeers() {
+	r.Node.Router.Logs.SetPeers(silentPeers{})
+	r.Node.Router.Logs.SetInFleet(true)
+}
+
+// emptyPeers have no logs.
+type emptyPeers struct{ silentPeers }
+
+func (emptyPeers) AskLogs(_ recent.Name, _ string, _ []byte, cut func(), done func([][]byte, bool, time.Duration)) bool {
+	go func() {
+		cut()
+		done(nil, true, time.Hour)
+	}()
+	return true
+}
+
+// AddEmptyPeers puts the node into a fleet in which no other node has a log.
+func (r *Rig) AddEmptyPeers() {
+	r.Node.Router.Logs.SetPeers(emptyPeers{})
+	r.Node.Router.Logs.SetInFleet(true)
 }

@@ -116,7 +116,7 @@ func StartOn(t testing.TB, c reactor.Config, proxied bool, tweak func(*conn.Shar
 		r.Do(table.CutOff)
 		loop.Stop()
 		<-done
-		if b := s.Messages.Bytes(); b != 0 && s.Router.Counts().RingBytes == 0 {
+		if b := s.Messages.Bytes(); b != 0 && s.Router.Counts().LogBytes == 0 {
 			t.Errorf("%d bytes of messages left when all connections are closed", b)
 		}
 		if n := r.Conns.Buffers.Used(); n != 0 {
@@ -205,7 +205,7 @@ const Everyone = "*"
 // SendLogged publishes a number to a group, or a broadcast if the name is empty, and adds it to the log.
 func (r *Rig) SendLogged(group string, data int) {
 	msg, route := r.Node.Router.SendLogged([]byte(group), r.Message(strconv.Itoa(data), slab.Meta{}), uint64(data))
-	item := reactor.Item{Kind: reactor.KindGroup, H: reactor.ToGroup(route.Group, uint32(route.Tag)), Msg: msg, Pos: route.Place}
+	item := reactor.Item{Kind: reactor.KindGroup, H: reactor.ToGroup(route.Group, uint32(route.Tag)), Msg: msg}
 	if route.Everyone {
 		item.Kind = reactor.KindAll
 	}
@@ -219,7 +219,7 @@ func (r *Rig) route(user string, ref slab.Ref) (int, error) {
 	var items []reactor.Item
 	for _, h := range hs {
 		r.Node.Messages.Retain(ref, 1)
-		items = append(items, reactor.Item{H: h, Msg: ref, Pos: pos.Pos, Skew: pos.Skew})
+		items = append(items, reactor.Item{H: h, Msg: ref, Pos: uint32(pos.Index), Skew: uint32(pos.Position) - uint32(pos.Index)})
 	}
 	n := r.Loop.Post(items)
 	r.Node.Messages.Release(ref)

@@ -1,0 +1,47 @@
+package recent
+
+import (
+	"testing"
+)
+
+func TestRepeatOfACopiedMessage(t *testing.T) {
+	f := func(what string, membersAreNew bool, meanwhile func(*gateway), want bool) {
+		t.Helper()
+		forBothKinds(t, 2, func(t *testing.T, w *world) {
+			other, g := w.gateways[0], w.gateways[1]
+			g.membersAreOld = !membersAreNew
+			start, copied := other.start(), 0
+			g.Copied = func(Name, []byte, uint32) { copied++ }
+			other.add(1)
+			other.add(2)
+			w.now += 100
+			g.resume(start)
+			if (copied == 2) != membersAreNew {
+				t.Errorf("%s: the node has learned of %d messages", what, copied)
+			}
+			meanwhile(g)
+			for n := 1; n <= 3; n++ {
+				if added, _ := g.add(n); added.Repeat != (want && n < 3) {
+					t.Errorf("%s: message %d has the result %+v", what, n, added)
+				}
+			}
+			w.settle()
+		})
+	}
+	f("new members", true, func(*gateway) {}, true)
+	f("older members", false, func(*gateway) {}, false)
+	f("after a gap", true, func(g *gateway) { g.Of(room).Interrupt() }, false)
+}
+
+// A node has had a message before its log adopted another, which may lack the message.
+func TestAdoptionThatLosesAMessageIsNoticed(t *testing.T) {
+	forBothKinds(t, 2, func(t *testing.T, w *world) {
+		other, g := w.gateways[0], w.gateways[1]
+		start := other.start()
+		other.add(1)
+		g.resume(start)
+		if g.Of(room).MayLack(1) || !g.Of(room).MayLack(2) || other.Of(room).MayLack(2) {
+			t.Error("only the copy may lack a message, and only the second")
+		}
+	})
+}

@@ -1,0 +1,113 @@
+package recent
+
+import (
+	"sync/atomic"
+	"time"
+)
+
+// A client can resume a group without a position there, for example after a page was reloaded. It needs no gap only if
+// the group has had no message since the positions of its user began.
+
+// birthSlack lets a group's first log count as older than the user's log that the same login has opened. An earlier
+// log of the group would still exist if a client had been in it so recently. A client that resumes calls Doubt.
+const birthSlack = time.Second
+
+// advance returns the time in µs since 1970, or more if last has reached that, and stores the result in last.
+func advance(last *atomic.Int64) int64 {
+	for {
+		old := last.Load()
+		if now := max(time.Now().UnixMicro(), old+1); last.CompareAndSwap(old, now) {
+			return now
+		}
+	}
+}
+
+// birth returns record.changed for a user's new positions.
+func (s *Set) birth() int64 { return advance(&s.lastBirth) }
+
+// changeAt returns record.changed for a message that arrives now. It is later than all births on this node, even if the
+// clock has not moved.
+func (s *Set) changeAt(published int64) int64 {
+	if published == 0 {
+		published = time.Now().UnixMicro()
+	}
+	return max(published, s.lastBirth.Load()+1)
+}
+
+// begin sets record.changed for positions that begin now, and that are to replace those of a lost log or not.
+func (l locked) begin(afterLoss bool) {
+	switch {
+	case l.ofUsers:
+		l.changed = l.set.birth()
+	case afterLoss:
+		l.changed = l.set.changeAt(0)
+	case l.set.inFleet.Load():
+		l.changed = time.Now().Add(-birthSlack).UnixMicro()
+	default:
+		l.changed = l.set.unlogged.Load()
+	}
+}
+
+// Doubt notes that a group may have had a message that its log lacks, so that a client without a position there gets a gap.
+func (log Log) Doubt() {
+	if log.Exists() {
+		l := log.lock()
+		defer l.unlock()
+		l.changed = l.set.changeAt(0)
+		l.mark(isTouched, true)
+	}
+}
+
+func (log Log) changedAt() (at int64, known bool) {
+	if !log.Exists() {
+		return 0, false
+	}
+	l := log.lock()
+	defer l.unlock()
+	return l.changed, l.agreed
+}
+
+// UnchangedFor reports whether a group's log shows that the group has had no message since a user's positions began.
+func (log Log) UnchangedFor(user Log) bool {
+	changed, known := log.changedAt()
+	born, placed := user.changedAt()
+	return known && placed && changed <= born
+}
+
+// MayHaveHadMessage is false if no message to a group has ever reached this node.
+func (s *Set) MayHaveHadMessage(group string) bool {
+	log := s.Groups.Of([]byte(group))
+	return s.unlogged.Load() != 0 || log.Exists() && !log.Untouched()
+}
+
+// Untouched reports whether a log has positions, and has never had a message.
+func (log Log) Untouched() bool {
+	l := log.lock()
+	defer l.unlock()
+	return l.agreed && !l.is(isTouched)
+}
+
+// Each node makes the join and leave frames of presence groups itself, so they cannot enter a log. The node numbers
+// them instead, and a client's position can say up to which of these turns the client has had them.
+
+// NextTurn returns a number that is later than those of all frames so far.
+func (s *Set) NextTurn() int64 { return advance(&s.lastTurn) }
+
+// Turn notes a join or leave frame.
+func (log Log) Turn() {
+	if log.Exists() {
+		l := log.lock()
+		defer l.unlock()
+		l.turn = l.set.NextTurn()
+	}
+}
+
+// TurnedAfter reports whether a group may have had a join or leave frame after a turn.
+func (log Log) TurnedAfter(turn int64) bool {
+	if !log.Exists() {
+		return true
+	}
+	l := log.lock()
+	defer l.unlock()
+	return l.gone || max(l.turn, l.set.turnsFrom.Load()) > turn
+}
