@@ -29,6 +29,7 @@ func (c *Client) add(l *line, f frame) {
 		l.end(ErrUserChanged)
 		return
 	}
+	f.Pos = withTickets(f.Pos, c.newest)
 	c.newest = cmp.Or(f.Pos, c.newest)
 	if c.hideOwn(&f); c.address(&f) {
 		c.enqueue(f)

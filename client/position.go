@@ -3,6 +3,7 @@ package client
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -24,6 +25,22 @@ func joinPosition(group, connection string) string {
 		return group
 	}
 	return group + "~" + connection
+}
+
+// withTickets completes the tickets in a position from an earlier one. A node sends the long form of a ticket only once.
+func withTickets(pos, earlier string) string {
+	head, rest, _ := strings.Cut(pos, "-")
+	if !strings.Contains(head, "_") {
+		return pos
+	}
+	earlier, _, _ = strings.Cut(earlier, "-")
+	parts := strings.Split(head, "_")
+	for long := range strings.SplitSeq(earlier, "_") {
+		if i := slices.IndexFunc(parts[1:], func(short string) bool { return strings.HasPrefix(long, short) }); i >= 0 {
+			parts[1+i] = long
+		}
+	}
+	return strings.Join(parts, "_") + "-" + rest
 }
 
 // groupsSeq returns the part for stored group messages of a position EPOCH-N-USER-GROUPS, or 0.
@@ -60,7 +77,7 @@ func holdUser(held, pos string) string {
 		return held
 	}
 	// A count has no meaning in another epoch. The epoch ends with the user's tag once the position covers the store.
-	if strings.HasPrefix(p.epoch, h.epoch) {
+	if heldEpoch := h.epoch[:strings.IndexAny(h.epoch+".", "._")]; strings.HasPrefix(p.epoch, heldEpoch) {
 		p.count = h.count
 	}
 	text := fmt.Sprintf("%s-%d-%d-%d", p.epoch, p.count, h.user, p.groups)

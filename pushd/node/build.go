@@ -228,10 +228,11 @@ func (n *Node) buildBroker() {
 	n.api.Outcomes.Traffic = n.shared.Meters.Traffic
 	n.api.Outcomes.Fleet = func() []string { return n.member.Identities() }
 	n.api.Node = n.cfg.NodeName
+	s.Fleet.MayMeetLastRelease = n.mayMeetLastRelease
 	if n.fleet == nil {
 		return
 	}
-	s.Fleet.Others, s.Fleet.MayMeetLastRelease = n.fleet, n.fleet.HasLastRelease
+	s.Fleet.Others = n.fleet
 	n.relay = n.publish.NewRelay()
 	n.fleet.Attach(s.Router, n.relay, n.publish.Transit)
 	if n.heir == nil { // a successor learns of its peers in Member.Expect, once it has its connections

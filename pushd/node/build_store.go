@@ -51,8 +51,7 @@ func (n *Node) buildStore() {
 	n.inbox = shards.New(c, n.startsAsSpare)
 	n.member.Use(n.inbox.Use)
 	n.member.SetMessages(n.inbox)
-	n.shared.Store = conn.Store{Inbox: n.inbox, Expected: n.member.ExpectsStore, OpenWait: storeWait, Layout: func() store.Layout { return n.inbox.Layout() },
-		RenewAdmissions: n.knobs.inbox.RenewAdmissions}
+	n.shared.Store = conn.Store{Inbox: n.inbox, Expected: n.member.ExpectsStore, OpenWait: storeWait, Layout: func() store.Layout { return n.inbox.Layout() }}
 	if n.shared.Access.AuthenticatesNative {
 		n.api.SetMember = n.inbox.SetMember
 	}

@@ -98,9 +98,8 @@ func TestSendReachesAllNodes(t *testing.T) {
 	}
 }
 
-// Who comes back to a room is told that he missed something, also if it was said on
-// another node when nobody was left in the room on his.
-func TestWhoMissesARoomIsToldByAllNodes(t *testing.T) {
+// The message is published on another node, when the client's own node has no member of the group left.
+func TestMissedMessageOfAnEmptyGroupIsReplayed(t *testing.T) {
 	t.Parallel()
 	nodes := fleetOf(t, "a", "b")
 	a, b := nodes[0], nodes[1]
@@ -109,7 +108,7 @@ func TestWhoMissesARoomIsToldByAllNodes(t *testing.T) {
 	last := "&resume=1&last=" + c.pos()
 	c.leave(b)
 	expectSend(t, a, pushdapi.Send{Group: "room"}, pushdapi.Result{Delivered: 1})
-	read(t, b, "user=u&group=room"+last, 0).next(`"type":"gap"`)
+	read(t, b, "user=u&group=room"+last, 0).next(`"data":"paid"`)
 }
 
 // A node that has lost its keepers, and nothing else, still gets what is for its users.

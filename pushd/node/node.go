@@ -135,6 +135,8 @@ type Node struct {
 	cutOff   atomic.Bool // see setCutOff
 	linkedAt time.Time   // when setCutOff last found the node not isolated
 	unready  atomic.Bool // the last result of readiness, which is too slow for each publish
+
+	succeededLastRelease atomic.Int64 // when this process took over from the release build.Oldest, in s since 1970, or 0
 }
 
 // Name is what the fleet calls the node.

@@ -46,8 +46,7 @@ func (n *Node) Upgrade(by string, tell func(step string)) (u pushdapi.UpgradeSte
 	if os.Getpid() == 1 {
 		return u, errors.New("pushd is the container's first process, so an upgrade would stop the container: start pushd under an init (docker run --init), or replace the container")
 	}
-	binary, _ := handover.Program() // HandOver reports the error
-	if err := upgrade.CheckRelease(installedProgram, binary); err != nil {
+	if err := n.checkInstalled(); err != nil {
 		return u, err
 	}
 	n.checker.Pause(true) // a successor would take a check for a client
@@ -87,12 +86,28 @@ func (n *Node) Upgrade(by string, tell func(step string)) (u pushdapi.UpgradeSte
 	return u, nil
 }
 
-const installedProgram = "the installed pushd"
+// checkInstalled refuses a program that cannot continue with this node's state and clients.
+func (n *Node) checkInstalled() error {
+	binary, _ := handover.Program() // its start reports the error
+	isOldest, err := upgrade.CheckRelease("the installed pushd", binary)
+	if err == nil && isOldest && n.shared.Store.IssuedTickets.Load() {
+		return fmt.Errorf("the installed pushd is release %s, which refuses the positions that this node has given to its clients: install the newer release again", build.Oldest)
+	}
+	return err
+}
+
+// rollbackTime is how long a node keeps its positions valid for release 0.9.0, after it has last met that release.
+const rollbackTime = time.Hour
+
+// mayMeetLastRelease implements conn.Fleet.MayMeetLastRelease.
+func (n *Node) mayMeetLastRelease() bool {
+	isRecent := func(at int64) bool { return at != 0 && time.Since(time.Unix(at, 0)) < rollbackTime }
+	return isRecent(n.succeededLastRelease.Load()) || n.fleet != nil && isRecent(n.fleet.MetLastRelease())
+}
 
 // restart is lifecycle.Restarter.Request, unless the installed program is too old to continue with this node's state.
 func (n *Node) restart(ctx context.Context, by string, dry bool) error {
-	binary, _ := handover.Program() // Request reports the error
-	if err := upgrade.CheckRelease(installedProgram, binary); err != nil {
+	if err := n.checkInstalled(); err != nil {
 		return &pushdapi.Error{Status: http.StatusConflict, Code: "restart", Message: err.Error()}
 	}
 	return n.restarter.Request(ctx, by, dry)
@@ -170,8 +185,12 @@ func NewSuccessor(cfg config.Config, log *slog.Logger, links []*handover.Link) (
 // takeOver gets the connections of the predecessor. If it fails, the predecessor continues unchanged.
 func (n *Node) takeOver() error {
 	prepare := func() error {
-		if err := upgrade.CheckRelease("the running pushd", fmt.Sprintf("/proc/%d/exe", os.Getppid())); err != nil {
+		isOldest, err := upgrade.CheckRelease("the running pushd", fmt.Sprintf("/proc/%d/exe", os.Getppid()))
+		if err != nil {
 			return err
+		}
+		if isOldest {
+			n.succeededLastRelease.Store(time.Now().Unix())
 		}
 		wanted := ports.Configured(&n.cfg)
 		n.ports.Inherit(n.heir.Sockets, wanted) // first: loops with descriptor tables of their own would keep copies

@@ -40,8 +40,10 @@ type Reader interface {
 	Read(Ask) bool
 	// Ack records that a user has all messages up to a position. It never lowers the position, and may be lost.
 	Ack(user string, seq uint64)
-	// Admit records that a user is in groups. It is false if the store cannot take the admission now: try again.
+	// Admit records that a user is in groups, for nodes of release 0.9.0. It is false if the store cannot take the admission now: try again.
 	Admit(Admission) bool
+	// TicketKeys returns the keys of the tickets in positions, of which the first signs. It is empty until the store is open.
+	TicketKeys() []string
 	// Last is the position up to which Events.Arrived has been given the messages for this node.
 	Last() uint64
 	// Began is the position after which Events.Arrived is given them.
@@ -59,10 +61,8 @@ type Admission struct {
 	Groups []string
 	After  []int64 // for each group, the stamp of the latest revocation that the user's tokens have passed; may be nil
 	Since  uint64
-	Kind   AdmissionKind
-	// Settled, if set, is called once after a successful Admit: when the admission would survive the crash of this
-	// node, or as soon as the store has failed or taken too long. It must not wait.
-	Settled func()
+	// Returning is set if the user may have been in the groups before.
+	Returning bool
 }
 
 // Rights is what back ends have taken back. Its times are in µs since 1970, and 0 stands for never.
@@ -73,15 +73,26 @@ type Rights interface {
 	LastMoved(user, group string) int64
 }
 
-// AdmissionKind says what a node knows about the time before an admission.
-type AdmissionKind uint8
+// Limit says from where a group may be read.
+type Limit struct {
+	Group string
+	Start
+}
 
-// The kinds. If the store has no record of a returning or staying user in a group, a client that resumes gets a gap for
-// the group's messages before Admission.Since.
+// Start is a position after which a client may read a group, even if the store has no follow or addition for it.
+type Start struct {
+	Since uint64
+	Owed  Owed
+}
+
+// Owed says whether the client gets a gap if a start withholds a message from it.
+type Owed uint8
+
+// The cases.
 const (
-	Joining   AdmissionKind = iota // the client expects no earlier messages
-	Returning                      // the client has a position, so it may have been in the groups before
-	Staying                        // the connection has been in the groups for some time; a recorded start stays as it is
+	OwedAll     Owed = iota // the client may have been in the group
+	OwedIfMoved             // only if a back end has interrupted the user's time in the group
+	OwedNothing
 )
 
 // Writer is the part of a Store that publishers use.
@@ -170,9 +181,10 @@ type Ask struct {
 	// Floor is set if the client has no position. The read then starts after the acknowledgement
 	// of To, or after After if that is earlier and not 0.
 	Floor bool
-	// Limited lists the groups of All that are read only from the earliest follow of one of Followers, or admission of
-	// one of Users.
-	Limited, Followers, Users []string
+	// Limited lists the groups of All that are read only from their start, or from an earlier follow of one of Followers,
+	// or admission of one of Users.
+	Limited          []Limit
+	Followers, Users []string
 	// KnowsRestore is set if the client has had its gap for Batch.Restored.
 	KnowsRestore bool
 	// Uncounted keeps the read from counting as a delivery attempt.

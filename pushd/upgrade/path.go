@@ -12,8 +12,12 @@ import (
 // versionTimeout limits the wait for another binary's version.
 const versionTimeout = 10 * time.Second
 
-// CheckRelease refuses a switch from or to a binary of a release before build.Oldest. who names the binary.
-func CheckRelease(who, binary string) error { return build.Check(who, versionOf(binary)) }
+// CheckRelease refuses a switch from or to a binary of a release before build.Oldest. who names the binary. isOldest says
+// that the binary is of that release.
+func CheckRelease(who, binary string) (isOldest bool, _ error) {
+	version := versionOf(binary)
+	return build.IsOldest(version), build.Check(who, version)
+}
 
 // versionOf returns "" for a binary that does not run, which the handover reports.
 func versionOf(binary string) string {

@@ -5,7 +5,7 @@ import { Groups } from "./groups.js";
 import { newInbox } from "./inbox.js";
 import type { Connection, Options, State, Why } from "./api.js";
 import { openSocket, request, targetOf, type Events, type Extension, type Frame } from "./lines.js";
-import { coversStore } from "./position.js";
+import { coversStore, withTickets } from "./position.js";
 
 const steadyMs = 5000; // open for so long, a connection counts as good
 const answerMs = 5000; // for a line to show that it is alive
@@ -413,6 +413,7 @@ export function newClient(url: string, options: Partial<Options> & Extension): C
       }
     }
     if (frame.store_seq) frame.storeSeq = frame.store_seq;
+    if (frame.pos) frame.pos = withTickets(frame.pos, newest);
     options.onFrame?.(frame);
     quiet = false;
     stop(Timer.answer);

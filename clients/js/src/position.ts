@@ -5,6 +5,10 @@ import type { Frame } from "./lines.js";
 /** Reports whether a position also tracks stored messages, which the form EPOCH-N does not. */
 export const coversStore = (pos: string): boolean => /-\d*\D/.test(pos);
 
+/** Completes the tickets in a position from an earlier one. A node sends the long form of a ticket only once. */
+export const withTickets = (pos: string, earlier: string): string =>
+  pos.replace(/_[^_-]+/g, short => earlier.match(/_[^_-]+/g)?.find(long => long.startsWith(short)) ?? short);
+
 /** Reports whether a frame is a gap that may stand for stored messages to the user. */
 export function concernsInbox({ type, reason, after, pos }: Frame): boolean {
   return type === "gap" && (reason === "ttl" || reason === "parked" || !!after && !!pos && after.split("-")[2] !== pos.split("-")[2]);
@@ -23,5 +27,5 @@ export function holdUser(held: string, pos: string): string {
   if (!held || !Number(groups)) return held;
   // CAME stands in for an unknown USER. With all three parts, a position would be longer than a node accepts.
   // A count has no meaning in another epoch. The epoch ends with the user's tag once the position covers the store.
-  return [epoch, epoch.startsWith(heldEpoch) ? heldCount : count, user, groups, user === "0" && came].filter(Boolean).join("-");
+  return [epoch, epoch.startsWith(heldEpoch.replace(/[._].*/, "")) ? heldCount : count, user, groups, user === "0" && came].filter(Boolean).join("-");
 }

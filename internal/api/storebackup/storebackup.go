@@ -48,6 +48,8 @@ type Header struct {
 	Created time.Time `json:"created"`
 	Node    string    `json:"node"`
 	Records uint64    `json:"records"` // an estimate, for progress
+	// TicketKeys let a restored store accept the positions that clients have kept.
+	TicketKeys []string `json:"ticket_keys,omitempty"`
 }
 
 // Kind says what a record holds.

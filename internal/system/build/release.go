@@ -27,6 +27,9 @@ func Check(who, version string) error {
 	return TooOld(fmt.Sprintf("%s (%s)", who, strings.Fields(version)[0]))
 }
 
+// IsOldest reports whether a version belongs to the release Oldest.
+func IsOldest(version string) bool { return release(version) == release(Oldest) }
+
 // Precedes reports whether version a belongs to an earlier release than b. It is false for a version of another form.
 func Precedes(a, b string) bool { return release(a) != 0 && release(a) < release(b) }
 

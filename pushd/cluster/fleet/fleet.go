@@ -81,7 +81,7 @@ type Fleet struct {
 	linked atomic.Bool                   // there are peers
 	soon   atomic.Bool                   // timer is set for an early tick
 
-	hasLastRelease atomic.Bool // see routing.Node.HasLastRelease
+	metLastRelease atomic.Int64 // see MetLastRelease
 
 	changing    sync.Mutex // held for a change of peers
 	changes     changes
@@ -214,15 +214,17 @@ func (f *Fleet) tick() {
 		f.offerIfDue()
 		f.repairIfDue()
 		f.core.Tick()
-		f.hasLastRelease.Store(f.core.HasLastRelease())
+		if f.core.HasLastRelease() {
+			f.metLastRelease.Store(time.Now().Unix())
+		}
 		if f.watcher != nil {
 			f.watcher.Observe(f.view.Running())
 		}
 	})
 }
 
-// HasLastRelease reports whether another node runs the release build.Oldest.
-func (f *Fleet) HasLastRelease() bool { return f.hasLastRelease.Load() }
+// MetLastRelease returns when another node last ran the release build.Oldest, in s since 1970, or 0.
+func (f *Fleet) MetLastRelease() int64 { return f.metLastRelease.Load() }
 
 // activate creates the state machine, with all that the node has already.
 func (f *Fleet) activate() {

@@ -101,6 +101,7 @@ func (s *Service) backupAll(ctx context.Context, from []target, w io.Writer) err
 		if state := t.Log.State(); state != nil {
 			h.Records += state.Messages
 		}
+		h.TicketKeys = append(h.TicketKeys, t.TicketKeys()...)
 	}
 	out, err := storebackup.NewWriter(w, h)
 	if err != nil {
@@ -194,7 +195,7 @@ func (s *Service) Import(ctx context.Context, revision uint64, progress func(pus
 	var copied, done uint64
 	var refusal error
 	report := throttled(progress)
-	result, err := s.restorePart(ctx, into[0], storebackup.Header{Created: time.Now().UTC()}, true, progress, func(write func(*storebackup.Record) error) error {
+	result, err := s.restorePart(ctx, into[0], storebackup.Header{Created: time.Now().UTC(), TicketKeys: from[0].TicketKeys()}, true, progress, func(write func(*storebackup.Record) error) error {
 		err := from[0].scan(ctx, func(h *storebackup.Header, r *storebackup.Record) error {
 			done++
 			report(pushdapi.StepScan, done, h.Records)

@@ -142,6 +142,21 @@ func (r *Record) RightsEnded(user, group string) int64 {
 	return stamp
 }
 
+// Interrupted returns the stamp of the latest entry that voids a user's tickets for a group, or 0. A lifted removal
+// counts, because the user was out of the group until then.
+func (r *Record) Interrupted(user, group string) int64 {
+	if !r.Any() {
+		return 0
+	}
+	stamp := r.RightsEnded(user, group)
+	if r.has(bucketOf(user), "") {
+		if e := r.Known(Removal(user, group)); e.Effect != Added {
+			stamp = max(stamp, e.Stamp)
+		}
+	}
+	return stamp
+}
+
 // LastMoved implements store.Rights.
 func (r *Record) LastMoved(user, group string) int64 {
 	if !r.has(bucketOf(user), "") {

@@ -273,17 +273,26 @@ const longLogout = 7 * 24 * time.Hour
 
 // keptUntil returns when an entry stops mattering. An addition ends at its time. So does a logout, whose time is the
 // lifetime of the login's tokens. Any other entry matters while an earlier token is accepted, and while there can be
-// earlier messages and admissions to groups.
+// earlier messages and tickets for groups.
 func (r *Record) keptUntil(e *Entry) int64 {
 	isShortLogout := e.Kind() == KindLogin && e.Effect == Revoked && e.Until != 0 && e.Until-e.Stamp < longLogout.Microseconds()
 	if e.Effect == Added || isShortLogout {
 		return max(e.Stamp, e.Until)
 	}
-	keep := r.config.Knobs.LifetimeMax.Get()
-	if r.config.DataAge != nil && e.Kind() != KindLogin {
-		keep = max(keep, r.config.DataAge())
+	keep := r.KeptFor()
+	if e.Kind() == KindLogin {
+		keep = r.config.Knobs.LifetimeMax.Get()
 	}
 	return max(e.Until, e.Stamp+(keep+skewMargin).Microseconds())
+}
+
+// KeptFor returns how long the record has a revocation of a user's rights, at least.
+func (r *Record) KeptFor() time.Duration {
+	keep := r.config.Knobs.LifetimeMax.Get()
+	if r.config.DataAge != nil {
+		keep = max(keep, r.config.DataAge())
+	}
+	return keep
 }
 
 // Sweep drops the expired entries, at most once a minute.

@@ -10,7 +10,7 @@ import (
 type Proof string
 
 // ProofMax is the length of the longest proof, in bytes.
-const ProofMax = 112
+const ProofMax = 2 * (64 + 6*1024) // two tickets with all their tags
 
 const (
 	turnMark   = "."

@@ -46,7 +46,7 @@ type Conn struct {
 	Windows   []float32 `handover:"38"` // In, Out, Bytes, Level, Peak, Age and Lost for 1, 10 and 100 s
 	WindowsAt uint32    `handover:"39"`
 
-	Mail []Mail `handover:"44+45+55,custom"` // the positions in the store, by user
+	Mail []Mail `handover:"44+45+55+99,custom"` // the positions in the store, by user
 
 	InSum []uint64 `handover:"96"` // its position in each group, the last joined first; see router.Members.Positions
 

@@ -236,7 +236,7 @@ func (r *Conn) Decode(record []byte) (err error) {
 			r.Windows = f.Floats(r.Windows)
 		case 39:
 			r.WindowsAt = uint32(f.Uint)
-		case 44, 45, 55:
+		case 44, 45, 55, 99:
 			r.decodeMail(&f)
 		case 72:
 			r.Client = f.Text()

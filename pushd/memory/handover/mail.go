@@ -11,6 +11,7 @@ type Mail struct {
 	Marks    []Mark
 	Came     uint64 // how far the inbox was when the client came
 	Acked    uint64 // the highest position that the client has acknowledged
+	Since    uint64 // of groups: the position from which the connection may read them
 }
 
 // Mark says that the client has all up to At when it has the frame Seq.
@@ -24,6 +25,7 @@ const (
 	connUserMail  = 44
 	connGroupMail = 45
 	connMailAcked = 55 // follows the field of its mailbox
+	connMailSince = 99 // likewise
 )
 
 func (c *Conn) appendMail(e *Enc) {
@@ -33,10 +35,14 @@ func (c *Conn) appendMail(e *Enc) {
 }
 
 func (c *Conn) decodeMail(f *Fields) {
-	if f.Num != connMailAcked {
+	switch last := len(c.Mail) - 1; {
+	case f.Num == connUserMail || f.Num == connGroupMail:
 		c.Mail = append(c.Mail, readMail(f.List(nil)))
-	} else if len(c.Mail) > 0 {
-		c.Mail[len(c.Mail)-1].Acked = f.Uint
+	case last < 0:
+	case f.Num == connMailAcked:
+		c.Mail[last].Acked = f.Uint
+	default:
+		c.Mail[last].Since = f.Uint
 	}
 }
 
@@ -57,6 +63,7 @@ func (m *Mail) append(e *Enc) {
 	}
 	e.List(num, list...)
 	e.Uint(connMailAcked, m.Acked)
+	e.Uint(connMailSince, m.Since)
 }
 
 func readMail(v []uint64) (m Mail) {

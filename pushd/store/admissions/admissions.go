@@ -1,9 +1,8 @@
-// Package admissions stores since when each user has been in each of their groups. A client's position cannot tell
-// that: it is one number for all groups, and the client can make it up.
+// Package admissions stores since when a back end has added a user to each group. A user has one Record, which lies
+// beside the acknowledgements and expires like them.
 //
-// A user has one Record, which lies beside the acknowledgements and expires like them. A client that joins a group waits
-// until the store has the admission, so that the crash of its node does not cost it the group's stored messages. It
-// does not wait for a store that fails or takes longer than SettleTime.
+// Release 0.9.0 also records each join there. Those entries still count, and Admit writes more while a client may meet
+// a node of that release.
 package admissions
 
 import (
@@ -20,9 +19,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
-
-// SettleTime is how long a node may normally take to write an admission. A client waits no longer for it.
-const SettleTime = time.Second
 
 const (
 	collectTime = 5 * time.Millisecond // joins within this time share their requests to the store
@@ -44,8 +40,6 @@ type Table struct {
 	mu      sync.Mutex
 	pending map[string][]change // by user, oldest first, until the store has them
 	count   int                 // of the changes in pending
-	waiting map[string][]func() // store.Admission.Settled, by user
-	failing bool                // the last write has failed, so nobody waits for the next one
 	// recent has hashes of the latest joins. It spares the store a request for each poll of a client.
 	recent []uint64
 	closed bool
@@ -54,7 +48,7 @@ type Table struct {
 // New returns a Table. paused reports whether maintenance forbids writes.
 func New(client *streams.Client, rights store.Rights, paused func() bool) *Table {
 	return &Table{client: client, rights: rights, paused: paused, wake: make(chan struct{}, 1), seed: maphash.MakeSeed(),
-		pending: map[string][]change{}, waiting: map[string][]func(){}}
+		pending: map[string][]change{}}
 }
 
 // join identifies an admission in Table.recent. After anything that may have ended the admission, a join is a new one.
@@ -75,7 +69,7 @@ func (t *Table) Admit(a store.Admission) bool {
 		t.recent = make([]uint64, recentSize)
 	}
 	for i, group := range a.Groups {
-		c := change{group: group, at: a.Since, kind: a.Kind}
+		c := change{group: group, at: a.Since, returning: a.Returning}
 		if i < len(a.After) {
 			c.after = a.After[i]
 		}
@@ -85,48 +79,14 @@ func (t *Table) Admit(a store.Admission) bool {
 			t.add(a.User, c)
 		}
 	}
-	if a.Settled != nil {
-		t.await(a.User, a.Settled)
-	}
 	return true
-}
-
-// await calls settled when a user's pending changes have been written, or after SettleTime. The caller holds t.mu.
-func (t *Table) await(user string, settled func()) {
-	if len(t.pending[user]) == 0 || t.failing {
-		settled()
-		return
-	}
-	timer := time.AfterFunc(SettleTime, settled)
-	t.waiting[user] = append(t.waiting[user], func() {
-		if timer.Stop() {
-			settled()
-		}
-	})
-}
-
-// release ends the waits for a user's changes. The caller holds t.mu.
-func (t *Table) release(user string) {
-	for _, settled := range t.waiting[user] {
-		settled()
-	}
-	delete(t.waiting, user)
-}
-
-// Repair admits a user who is in a group without a record of that, and updates the caller's copy of their record. It
-// cannot undo a revocation, because the user's connection may be about to end.
-func (t *Table) Repair(user string, r *Record, group string, since uint64) {
-	c := change{group: group, at: since, kind: store.Returning}
-	if _, known := r.Groups[group]; known || !t.apply(user, r, []change{c}) {
-		return
-	}
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.add(user, c) // the store's readers limit the number of calls
 }
 
 // WasMoved reports whether a user's time in a group may have been interrupted.
 func (t *Table) WasMoved(user, group string) bool { return t.rights.LastMoved(user, group) != 0 }
+
+// WasRevoked reports whether a back end may have taken the right to a group from a user.
+func (t *Table) WasRevoked(user, group string) bool { return t.rights.RightsEnded(user, group) != 0 }
 
 // add queues a change. The caller holds t.mu.
 func (t *Table) add(user string, c change) {
@@ -161,7 +121,6 @@ func (t *Table) Forget(user string) {
 	defer t.mu.Unlock()
 	t.count -= len(t.pending[user])
 	delete(t.pending, user)
-	t.release(user)
 	clear(t.recent)
 }
 
@@ -234,7 +193,6 @@ func (t *Table) write(ctx context.Context) error {
 		err := t.store(soon, changes, t.fromReplica)
 		cancel()
 		if err != nil {
-			t.failed()
 			return err
 		}
 		t.written(changes)
@@ -242,30 +200,19 @@ func (t *Table) write(ctx context.Context) error {
 	return nil
 }
 
-func (t *Table) failed() {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	t.failing = true
-	for user := range t.waiting {
-		t.release(user)
-	}
-}
-
 func (t *Table) written(changes map[string][]change) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	t.failing = false
 	for user, done := range changes {
 		n := min(len(done), len(t.pending[user])) // fewer after Forget
 		t.count -= n
 		t.pending[user] = t.pending[user][n:]
 		if len(t.pending[user]) == 0 {
 			delete(t.pending, user)
-			t.release(user)
 		}
 	}
 	if t.count == 0 { // a map keeps the memory of a storm
-		t.pending, t.waiting = map[string][]change{}, map[string][]func(){}
+		t.pending = map[string][]change{}
 	}
 }
 

@@ -4,11 +4,8 @@ import (
 	"cmp"
 	"encoding/json"
 	"maps"
-	"math"
 	"slices"
 	"time"
-
-	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // GroupsMax limits the groups in one user's record. Beyond it, the groups that were used longest ago are forgotten.
@@ -17,7 +14,7 @@ const GroupsMax = 1024
 // Record is the stored form of a user's admissions.
 type Record struct {
 	Groups map[string]Entry `json:"groups"`
-	// Complete is the position from which the record is certain. Before it, the user may have been in a group earlier
+	// Complete is the position from which the record is certain, for release 0.9.0. Before it, the user may have been in a group earlier
 	// than the group's entry says.
 	Complete uint64 `json:"complete"`
 	// CompleteAt is when Complete last grew, in ms since 1970.
@@ -50,17 +47,6 @@ func (r *Record) Start(group string) (since uint64, ok bool) {
 	return e.Since, ok && !e.Ended
 }
 
-// CertainFrom returns the position before which the user may have been in a group, although they may not read it.
-func (r *Record) CertainFrom(group string) uint64 {
-	switch e, known := r.Groups[group]; {
-	case !known || e.Ended:
-		return math.MaxUint64
-	case e.Removed != 0:
-		return max(r.Complete, e.Since)
-	}
-	return r.Complete
-}
-
 // endRevoked ends the admissions that are older than a revocation. It reports whether there were any.
 func (r *Record) endRevoked(rightsEnded func(group string) int64) (changed bool) {
 	for group, e := range r.Groups {
@@ -74,11 +60,11 @@ func (r *Record) endRevoked(rightsEnded func(group string) int64) (changed bool)
 
 // change is one event in a user's membership of a group.
 type change struct {
-	group string
-	at    uint64
-	after int64 // see Entry.After
-	kind  store.AdmissionKind
-	ended bool // a back end has removed the user; kind does not apply
+	group     string
+	at        uint64
+	after     int64 // see Entry.After
+	returning bool  // see store.Admission
+	ended     bool  // a back end has removed the user
 }
 
 // apply reports whether a change needs a write. An entry that is older than renewAfter is written again, because the
@@ -92,14 +78,14 @@ func (r *Record) apply(c change, now time.Time, renewAfter time.Duration) (chang
 	switch {
 	case c.ended:
 		e = Entry{Since: c.at, Ended: true, Removed: max(1, c.at)}
-	case e.Ended && (c.at < e.Since || c.kind == store.Staying):
+	case e.Ended && c.at < e.Since:
 		return false
 	case !known || e.Ended:
 		e = Entry{Since: c.at, After: c.after, Removed: e.Removed}
-		if c.kind != store.Joining && !known {
+		if c.returning && !known {
 			r.doubt(c.at, now)
 		}
-	case e.Removed < c.at && c.at < e.Since && c.kind != store.Staying:
+	case e.Removed < c.at && c.at < e.Since:
 		e.Since = c.at
 	case now.Sub(time.Unix(e.Used, 0)) < renewAfter:
 		return false

@@ -4,14 +4,11 @@ import (
 	"fmt"
 	"testing"
 	"time"
-
-	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 func TestStartOfAnAdmission(t *testing.T) {
-	join := func(at uint64) change { return change{group: "g", at: at, kind: store.Joining} }
-	resume := func(at uint64) change { return change{group: "g", at: at, kind: store.Returning} }
-	stay := func(at uint64) change { return change{group: "g", at: at, kind: store.Staying} }
+	join := func(at uint64) change { return change{group: "g", at: at} }
+	resume := func(at uint64) change { return change{group: "g", at: at, returning: true} }
 	remove := func(at uint64) change { return change{group: "g", at: at, ended: true} }
 	f := func(want string, changes ...change) {
 		t.Helper()
@@ -32,10 +29,8 @@ func TestStartOfAnAdmission(t *testing.T) {
 	f("since 5, certain from 1", join(5), join(9), resume(12))
 	f("since 9, certain from 9", resume(9))
 	f("since 5, certain from 9", resume(9), join(5)) // another node's write came late
-	f("since 5, certain from 1", join(5), stay(2))   // the position of an upgraded connection can be made up
 	f("none", join(5), remove(7))
 	f("none", remove(7), join(5))
-	f("none", join(5), remove(7), stay(8))
 	f("since 9, certain from 1", join(5), remove(7), resume(9))
 	f("since 9, certain from 1", remove(7), join(9), join(5))
 }
@@ -76,14 +71,14 @@ func TestRevocationEndsTheEarlierAdmissions(t *testing.T) {
 		r.endRevoked(func(string) int64 { return rightsEnded })
 		r.apply(c, time.Now(), time.Hour)
 		since, ok := r.Start("g")
-		if got := fmt.Sprint(since, ok, r.CertainFrom("g") >= c.at); got != want {
-			t.Errorf("after %+v: the start, whether there is one, and whether earlier messages need a gap are %s, want %s", c, got, want)
+		if got := fmt.Sprint(since, ok); got != want {
+			t.Errorf("after %+v: the start, and whether there is one, are %s, want %s", c, got, want)
 		}
 	}
 	r.apply(change{group: "lobby", at: 1}, time.Now(), time.Hour)
-	f(change{group: "g", at: 5}, 0, "5 true false")
-	f(change{group: "g", at: 7, after: 100, kind: store.Staying}, 100, "5 false true")
-	f(change{group: "g", at: 9, after: 100}, 100, "9 true true")
-	f(change{group: "g", at: 12, after: 100}, 100, "9 true false")
-	f(change{group: "g", at: 15}, 0, "9 true false") // the revocation has expired
+	f(change{group: "g", at: 5}, 0, "5 true")
+	f(change{group: "other", at: 7, after: 100}, 100, "5 false")
+	f(change{group: "g", at: 9, after: 100}, 100, "9 true")
+	f(change{group: "g", at: 12, after: 100}, 100, "9 true")
+	f(change{group: "g", at: 15}, 0, "9 true") // the revocation has expired
 }

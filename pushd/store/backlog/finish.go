@@ -29,7 +29,7 @@ func limitsOf(info *jetstream.StreamInfo) limits {
 // finish builds the response from the parts.
 func (r *Reader) finish(ctx context.Context, q *request, l limits) error {
 	got := q.got
-	if q.unsettled || r.withholds(q) {
+	if r.withholds(q) {
 		*got = store.Batch{From: got.From, More: true}
 		return nil
 	}

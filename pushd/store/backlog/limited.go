@@ -3,35 +3,41 @@ package backlog
 import (
 	"context"
 	"encoding/json"
-	"math"
 	"slices"
-	"time"
 
+	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/admissions"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
-// limitedPart is a part that the client may read only from a follow or an admission of one of its users on.
+// limitedPart is a part that the client may read only from a start on.
 type limitedPart struct {
 	*part
-	request *request
-	group   string
+	request  *request
+	group    string
+	owed     store.Owed
+	followed bool
 }
 
-// notAdmitted is part.since of a limitedPart until a follow or an admission is found.
-const notAdmitted = math.MaxUint64
-
-// startAtAdmissions moves the start of each such part to the earliest follow or admission. A client's position cannot
-// do that: it is one number for all groups, and the client can make it up.
+// startAtAdmissions moves the start of each such part to the earliest of its own start, a follow and an admission. It asks
+// the store only about the parts that may have a message before their own start.
 func (r *Reader) startAtAdmissions(ctx context.Context, requests []*request) error {
 	var parts []limitedPart
 	for _, q := range requests {
 		parts = q.appendLimited(parts)
 	}
+	for _, p := range parts {
+		var err error
+		if p.since, err = r.translateStart(ctx, p, p.since); err != nil {
+			return err
+		}
+	}
+	isFree := func(p limitedPart) bool { return p.since <= p.at }
+	parts = slices.DeleteFunc(parts, isFree)
 	if err := r.applyFollows(ctx, parts); err != nil {
 		return err
 	}
-	parts = slices.DeleteFunc(parts, func(p limitedPart) bool { return p.since <= p.at })
+	parts = slices.DeleteFunc(parts, isFree)
 	if len(parts) == 0 {
 		return nil
 	}
@@ -58,9 +64,10 @@ func (r *Reader) applyFollows(ctx context.Context, parts []limitedPart) error {
 		return nil
 	}
 	records, err := r.followsOf(ctx, users)
-	for _, p := range parts {
+	for i, p := range parts {
 		for _, user := range p.request.Followers {
 			if record := records[user]; err == nil && slices.Contains(record.Groups, p.group) {
+				parts[i].followed = true
 				err = r.allow(ctx, p, record.Since[p.group])
 			}
 		}
@@ -78,41 +85,23 @@ func (r *Reader) allow(ctx context.Context, p limitedPart, since uint64) error {
 // applyAdmissions settles the start of a part. If it withholds a message that a user may have been a member for, the
 // client gets a gap.
 func (r *Reader) applyAdmissions(ctx context.Context, p limitedPart, records map[string]*admissions.Record) error {
-	followed := p.since != notAdmitted
-	var certain uint64 // before this position, a user may have been in the group without the right to read that now
-	unsettled := false
+	owed := p.owed == store.OwedAll
 	for _, user := range p.request.Users {
-		record := records[user]
-		if _, ok := record.Start(p.group); !ok && !followed {
-			r.config.Admissions.Repair(user, record, p.group, p.upto)
-		}
-		since, admitted := record.Start(p.group)
-		if admitted {
+		if since, admitted := records[user].Start(p.group); admitted {
 			if err := r.allow(ctx, p, since); err != nil {
 				return err
 			}
-			unsettled = unsettled || p.at < record.Complete && r.now().Sub(time.UnixMilli(record.CompleteAt)).Abs() < admissions.SettleTime
 		}
-		_, known := record.Groups[p.group]
-		if r.config.Admissions.WasMoved(user, p.group) {
-			certain = notAdmitted
-		} else if known || !followed {
-			certain = max(certain, record.CertainFrom(p.group))
-		}
+		moved := r.config.Admissions.WasMoved(user, p.group) || !p.followed && r.config.Admissions.WasRevoked(user, p.group)
+		owed = owed || p.owed == store.OwedIfMoved && moved
 	}
-	if p.since == notAdmitted { // the users' admissions have ended, or are in other shards
-		p.since = p.upto
-	}
-	withheld := false
-	if upto := min(p.since, certain); p.at < upto {
+	if owed && p.at < p.since {
 		_, next, err := r.client.GetFromLeader(ctx, streams.Messages, streams.NextOf(p.subject, p.at)) // a replica may lack it
 		if err != nil {
 			return err
 		}
-		withheld = next != 0 && next <= upto
+		p.request.got.Missed = p.request.got.Missed || next != 0 && next <= p.since
 	}
-	p.request.unsettled = p.request.unsettled || withheld && unsettled
-	p.request.got.Missed = p.request.got.Missed || withheld
 	p.at = max(p.at, p.since)
 	return nil
 }
@@ -138,11 +127,14 @@ func (q *request) appendLimited(parts []limitedPart) []limitedPart {
 	if len(q.parts) == 0 {
 		return parts
 	}
-	for _, group := range q.Limited {
-		subject := streams.MessageSubject(true, []byte(group))
-		if i := slices.IndexFunc(q.parts, func(p *part) bool { return p.subject == subject }); i >= 0 {
-			q.parts[i].since = notAdmitted
-			parts = append(parts, limitedPart{q.parts[i], q, group})
+	bySubject := make(map[string]*part, len(q.parts))
+	for _, p := range q.parts {
+		bySubject[p.subject] = p
+	}
+	for _, limit := range q.Limited {
+		if p := bySubject[streams.MessageSubject(true, []byte(limit.Group))]; p != nil {
+			p.since = limit.Since
+			parts = append(parts, limitedPart{part: p, request: q, group: limit.Group, owed: limit.Owed})
 		}
 	}
 	return parts

@@ -3,11 +3,11 @@
 package backlog_test
 
 import (
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
-	"github.com/pushfleet/pushfleet/pushd/store/admissions"
 	"github.com/pushfleet/pushfleet/pushd/store/inboxtest"
 )
 
@@ -15,31 +15,31 @@ func TestWithheldMessagesGiveAGapOnlyIfTheUserMayHaveBeenAMember(t *testing.T) {
 	t.Parallel()
 	x := inboxtest.Open(t, inboxtest.NewServer(t))
 	position := x.StoreToGroup("lobby", "welcome")
-	for _, user := range []string{"new", "returning"} {
-		x.Admit(store.Admission{User: user, Groups: []string{"lobby"}, Since: position})
-	}
 	since := x.StoreToGroup("room", "earlier")
-	x.Admit(store.Admission{User: "new", Groups: []string{"room"}, Since: since})
-	x.Admit(store.Admission{User: "returning", Groups: []string{"room", "quiet"}, Since: since, Kind: store.Returning})
-	x.Admit(store.Admission{User: "other device", Groups: []string{"room"}, Since: since})
+	if err := x.Admissions.SetMember(t.Context(), "added", "room", true); err != nil {
+		t.Fatal(err)
+	}
+	x.Admit(store.Admission{User: "of the last release", Groups: []string{"room"}, Since: position})
 	x.StoreToGroup("room", "later")
-	x.StoreToGroup("quiet", "first")
-	f := func(user, group string, wantGap bool, want ...string) {
+	end := x.StoreToGroup("quiet", "first")
+	f := func(user, group string, start store.Start, wantGap bool, want ...string) {
 		t.Helper()
-		var got *store.Batch
-		x.Await("a complete response", func() bool {
-			got = x.FetchFollowed(user, int64(position), group)
-			return !got.More
-		})
-		if texts := inboxtest.Texts(got); got.Missed != wantGap || len(texts) != len(want) || len(want) > 0 && texts[0] != want[0] {
-			t.Errorf("%s gets %q in %s, with a gap: %v", user, texts, group, got.Missed)
+		got := make(chan *store.Batch, 1)
+		x.Await("the node has read the store", func() bool { return x.Last() >= end })
+		x.Read(store.Ask{All: []string{group}, Limited: []store.Limit{{Group: group, Start: start}}, Users: []string{user}, After: position,
+			Got: func(b *store.Batch) { got <- b }})
+		b := <-got
+		if texts := inboxtest.Texts(b); b.Err != nil || b.Missed != wantGap || !slices.Equal(texts, want) {
+			t.Errorf("%s gets %q in %s, with a gap: %v, %v", user, texts, group, b.Missed, b.Err)
 		}
 	}
-	f("new", "room", false, "later")
-	f("returning", "room", true, "later")
-	f("returning", "quiet", false, "first")
-	f("other device", "room", true, "later")
-	f("unknown", "room", true)
+	f("member", "room", store.Start{Since: position}, false, "earlier", "later")
+	f("new", "room", store.Start{Since: since, Owed: store.OwedIfMoved}, false, "later")
+	f("returning", "room", store.Start{Since: since}, true, "later")
+	f("returning", "quiet", store.Start{Since: since}, false, "first")
+	f("without a ticket", "room", store.Start{Since: end}, true)
+	f("added", "room", store.Start{Since: end, Owed: store.OwedIfMoved}, false, "later")
+	f("of the last release", "room", store.Start{Since: end}, false, "earlier", "later")
 }
 
 func TestHistoryOmitsExpiredMessages(t *testing.T) {
@@ -59,22 +59,5 @@ func TestHistoryOmitsExpiredMessages(t *testing.T) {
 	}
 	if texts := inboxtest.Texts(got); len(texts) != 1 || texts[0] != "valid" || got.Waiting != 1 || got.Expired != 71 || got.More || got.Missed {
 		t.Errorf("the history has %q: %+v", texts, got)
-	}
-}
-
-func TestAdmissionSettlesOnlyWhenTheStoreHasIt(t *testing.T) {
-	t.Parallel()
-	server := inboxtest.NewServer(t)
-	x, survivor := inboxtest.Open(t, server), inboxtest.Open(t, server)
-	since, settled, began := x.StoreToGroup("room", "earlier"), make(chan struct{}), time.Now()
-	x.Admit(store.Admission{User: "ann", Groups: []string{"room"}, Since: since, Settled: func() { close(settled) }})
-	<-settled
-	gaveUp := time.Since(began) >= admissions.SettleTime
-	records, err := survivor.Admissions.Load(t.Context(), []string{"ann"})
-	if err != nil {
-		t.Fatal(err)
-	}
-	if got, _ := records["ann"].Start("room"); got != since && !gaveUp {
-		t.Errorf("another node admits ann from %d, want %d", got, since)
 	}
 }

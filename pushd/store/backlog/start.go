@@ -18,9 +18,7 @@ type request struct {
 	resumed  *acks.Cursor // set by loadStuck if the read is a delivery attempt for a client with a position
 	upto     uint64       // the response must be complete up to here, because later messages are delivered live
 	idleUpto uint64       // the user had no message from the start up to here
-	// unsettled is set if another node may be about to write an earlier admission, so the client should ask again.
-	unsettled bool
-	got       *store.Batch
+	got      *store.Batch
 }
 
 // begin finds the position from which each request reads. It answers the requests that have no valid position.

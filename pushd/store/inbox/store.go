@@ -16,6 +16,9 @@ func (b *Inbox) Ack(user string, seq uint64) { b.Acks.Ack(user, seq) }
 // Admit implements store.Reader.
 func (b *Inbox) Admit(a store.Admission) bool { return b.Admissions.Admit(a) }
 
+// TicketKeys implements store.Reader.
+func (b *Inbox) TicketKeys() []string { return streams.TicketKeys(b.Log.Info()) }
+
 // Last implements store.Reader.
 func (b *Inbox) Last() uint64 { return b.Log.Last() }
 

@@ -229,7 +229,11 @@ func (x *Node) StoreToGroup(group, data string) uint64 {
 func (x *Node) FetchFollowed(user string, after int64, groups ...string) *store.Batch {
 	x.T.Helper()
 	got := make(chan *store.Batch, 1)
-	a := store.Ask{To: store.GroupsOf(user), All: groups, Limited: groups, Followers: []string{user}, Users: []string{user},
+	var limits []store.Limit
+	for _, group := range groups {
+		limits = append(limits, store.Limit{Group: group, Start: store.Start{Since: x.Last(), Owed: store.OwedIfMoved}})
+	}
+	a := store.Ask{To: store.GroupsOf(user), All: groups, Limited: limits, Followers: []string{user}, Users: []string{user},
 		After: uint64(max(0, after)), Floor: after < 0, First: true, Got: func(b *store.Batch) { got <- b }}
 	x.Await("capacity for a read", func() bool { return x.Read(a) })
 	return <-got

@@ -47,7 +47,7 @@ func (op *Operator) Backup(ctx context.Context, w io.Writer) error {
 	if err := op.checkReads(ctx); err != nil { // while an error can still reach the caller
 		return err
 	}
-	h := storebackup.Header{Created: time.Now().UTC(), Node: op.config.Node, Records: before.State.Msgs}
+	h := storebackup.Header{Created: time.Now().UTC(), Node: op.config.Node, Records: before.State.Msgs, TicketKeys: streams.TicketKeys(before)}
 	for _, s := range sideStreams {
 		info, err := op.client.LeaderInfo(ctx, s.name)
 		if err != nil {

@@ -90,8 +90,9 @@ type restore struct {
 	oldest int64    // messages stored before this time have expired
 	ids    []uint64 // of the backup's messages, sorted
 
-	backupBytes int64 // see storedSizeMax
-	wasPaused   bool  // by an earlier restore
+	backupBytes int64  // see storedSizeMax
+	ticketKeys  string // for streams.MetaTicketKeys
+	wasPaused   bool   // by an earlier restore
 
 	// Of the current attempt.
 	key        string                 // of its pause
@@ -137,6 +138,7 @@ func (r *restore) verify(info *jetstream.StreamInfo) (err error) {
 		return nil
 	})
 	r.result.Created, r.result.Counts = h.Created, counts
+	r.ticketKeys = streams.JoinTicketKeys(streams.TicketKeys(info), h.TicketKeys)
 	slices.Sort(r.ids)
 	// The headers of restored messages may exceed the limit of a store that was full.
 	if data := size - int64(len(r.ids))*recordOverhead; err == nil && data > info.Config.MaxBytes {
@@ -196,7 +198,7 @@ func (r *restore) apply(ctx context.Context) (err error) {
 	if err := r.op.client.Purge(ctx, streams.Messages, "", r.start); err != nil {
 		return err
 	}
-	metadata := map[string]string{streams.MetaRestored: fmt.Sprintf(streams.RestoredFormat, r.start-1, r.end())}
+	metadata := map[string]string{streams.MetaRestored: fmt.Sprintf(streams.RestoredFormat, r.start-1, r.end()), streams.MetaTicketKeys: r.ticketKeys}
 	if !r.Lossless {
 		maps.Copy(metadata, storeloss.Rollback(r.end(), time.Now()))
 	}

@@ -279,6 +279,14 @@ func (r *Manager) Admit(a store.Admission) bool {
 	return b != nil && b.Admit(a)
 }
 
+// TicketKeys is inbox.Inbox.TicketKeys; empty while there is none.
+func (r *Manager) TicketKeys() []string {
+	if b := r.now.Load(); b != nil {
+		return b.TicketKeys()
+	}
+	return nil
+}
+
 // SetMember is admissions.Table.SetMember.
 func (r *Manager) SetMember(ctx context.Context, user, group string, in bool) error {
 	b := r.Await(ctx)

@@ -26,3 +26,13 @@ func (p *Provisioner) enterGeneration(ctx context.Context, info *jetstream.Strea
 	}
 	return p.replace(ctx, info, config)
 }
+
+// addTicketKey gives a key to a store that release 0.9.0 has created.
+func (p *Provisioner) addTicketKey(ctx context.Context, info *jetstream.StreamInfo) (*jetstream.StreamInfo, error) {
+	if streams.PauseOf(info) != nil || len(streams.TicketKeys(info)) > 0 {
+		return info, nil
+	}
+	config := info.Config
+	config.Metadata = streams.WithEntry(config.Metadata, streams.MetaTicketKeys, streams.NewTicketKey())
+	return p.replace(ctx, info, config)
+}

@@ -66,6 +66,9 @@ func (p *Provisioner) Open(ctx context.Context) (*jetstream.StreamInfo, error) {
 		info, err = p.enterGeneration(ctx, info)
 	}
 	if err == nil {
+		info, err = p.addTicketKey(ctx, info)
+	}
+	if err == nil {
 		err = p.checkPause(ctx, info)
 	}
 	if err != nil {
@@ -100,6 +103,9 @@ func (p *Provisioner) Reconcile(ctx context.Context, info *jetstream.StreamInfo)
 	info, err := p.claim(ctx, info)
 	if err == nil {
 		info, err = p.enterGeneration(ctx, info)
+	}
+	if err == nil {
+		info, err = p.addTicketKey(ctx, info)
 	}
 	if err != nil {
 		return nil, err

@@ -53,8 +53,9 @@ func (p *Provisioner) configureMessages(ctx context.Context, old *jetstream.Stre
 	}
 	// A new stream starts above every sequence number of a lost one, so an old position yields a gap.
 	want.FirstSeq = p.client.Shard.FirstPosition(time.Now())
+	want.Metadata = map[string]string{streams.MetaTicketKeys: streams.NewTicketKey()}
 	if p.client.External {
-		want.Metadata = map[string]string{metaFleet: strings.Join(p.config.Fleet(), " ")}
+		want.Metadata[metaFleet] = strings.Join(p.config.Fleet(), " ")
 	}
 	limit := CountLimit{ByNodes: !p.client.External, Current: r.messages, Before: r.messages}
 	return p.create(ctx, limit.appliedTo(want))

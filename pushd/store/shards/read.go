@@ -19,6 +19,9 @@ func (s *Store) Alone() bool { return s.Layout().Len() == 1 && s.Main().Alone() 
 // Last is that of the main shard; Layout has the others.
 func (s *Store) Last() uint64 { return s.Main().Last() }
 
+// TicketKeys are those of the main shard.
+func (s *Store) TicketKeys() []string { return s.Main().TicketKeys() }
+
 // Began is that of the main shard.
 func (s *Store) Began() uint64 { return s.Main().Began() }
 

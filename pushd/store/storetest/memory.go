@@ -128,11 +128,11 @@ func (m *Memory) Ack(user string, seq uint64) {
 	m.acks[user] = max(m.acks[user], seq)
 }
 
+// TicketKeys implements store.Reader.
+func (m *Memory) TicketKeys() []string { return []string{"key"} }
+
 // Admit implements store.Reader. Memory ignores store.Ask.Limited, and so needs no admissions.
-func (m *Memory) Admit(a store.Admission) bool {
-	if a.Settled != nil {
-		a.Settled()
-	}
+func (m *Memory) Admit(store.Admission) bool {
 	return true
 }
 

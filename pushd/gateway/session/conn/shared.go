@@ -131,8 +131,8 @@ type Store struct {
 	Expected func() bool
 	// OpenWait is how long logins wait for a new process to open the store.
 	OpenWait time.Duration
-	// RenewAdmissions returns how often the admissions of open connections must be confirmed. It is nil without a store.
-	RenewAdmissions func() time.Duration
+	// IssuedTickets is set once a position has had a ticket.
+	IssuedTickets atomic.Bool
 }
 
 // Exists reports whether the fleet has a store, even if this node has not reached it yet.

@@ -184,6 +184,9 @@ func (m *Set) review(slot uint32, c *conn.Conn, grants []grant, loggedOut bool) 
 			now |= router.ByBackEnd
 		}
 		m.groups.SetOrigin(idx, c.Groups, now)
+		if (was == router.ByBackEnd) != (now == router.ByBackEnd) {
+			m.positions.ReasonChanged(slot, c)
+		}
 		if now == 0 {
 			left = append(left, name)
 		}

@@ -193,9 +193,7 @@ func (m *Set) add(slot uint32, c *conn.Conn, group string, origin router.Origin,
 		m.conns.Settled(slot, c, group)
 		m.positions.GroupJoined(slot, group)
 	}
-	if origin != 0 {
-		m.positions.Admitted(slot, c, group, origin)
-	}
+	m.positions.Admitted(slot, c, group, origin, !already)
 	return !already, nil
 }
 

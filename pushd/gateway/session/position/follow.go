@@ -75,7 +75,7 @@ func (f *follows) join(slot uint32, c *conn.Conn, groups []string) (complete boo
 	}
 	if b := f.stored.table.box(slot, toGroups); b != nil { // read from the user's acknowledgement
 		b.Restart(b.Came)
-		*b = mailbox{Cursor: b.Cursor, user: toGroups, shard: b.shard, next: b.next, unrecorded: b.unrecorded}
+		*b = mailbox{Cursor: b.Cursor, user: toGroups, shard: b.shard, next: b.next, since: b.since}
 		f.stored.due.schedule(slot)
 	}
 	return true, nil

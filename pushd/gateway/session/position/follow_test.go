@@ -172,7 +172,7 @@ func TestOnlyAFollowLimitsAGroupsReplay(t *testing.T) {
 	r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Store.Inbox = in })
 	r.SetKnob("groups.history", "archive")
 	r.WS("user=u&group=in-token&resume=1&last=" + sessiontest.PositionOf("u", 3))
-	if q := <-in.asked; !slices.Equal(q.Limited, []string{"followed"}) || !slices.Equal(q.Followers, []string{"u"}) {
+	if q := <-in.asked; len(q.Limited) != 1 || q.Limited[0].Group != "followed" || !slices.Equal(q.Followers, []string{"u"}) {
 		t.Errorf("the read limits %v by the follows of %v", q.Limited, q.Followers)
 	}
 }

@@ -19,7 +19,7 @@ func (t *Tracker) Quiesce(finishFanOuts func()) {
 func (t *Tracker) HandOver(slot uint32, d *handover.Conn) {
 	t.states[slot].saveFields(d)
 	t.logs.handOverSum(slot, d)
-	d.Mail = t.stored.table.handOver(slot, d.Mail)
+	d.Mail = t.stored.handOver(slot, d.Mail)
 }
 
 // TakeOver restores the positions of a connection whose users, groups and queue have been restored.

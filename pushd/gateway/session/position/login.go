@@ -8,7 +8,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
-	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 )
 
 // login is a resumable connection whose subscriptions are still searching for their positions. A client that resumes
@@ -19,7 +18,7 @@ type login struct {
 	incomplete bool   // the client needs a gap, whatever the logs say
 	staleList  string // a presence group for which a poll needs a gap of its own
 	user       router.Resume
-	proof      wire.Proof // for the client's next position
+	turn       int64 // for the client's next position
 
 	pausedUntil        int64                   // 0 once the output is no longer paused
 	hello              func(pos string) []byte // encodes that frame
@@ -57,7 +56,7 @@ func (t *Tracker) beginLogin(slot uint32, c *conn.Conn, l *login, valid string) 
 		return
 	}
 	if l.last == "" {
-		t.out.SetProof(slot, l.proof)
+		t.out.SetProof(slot, t.out.Proof(slot).WithTurn(l.turn))
 		valid = t.tellPosition(slot, c)
 	}
 	greet(valid)
@@ -121,7 +120,7 @@ func (t *Tracker) conclude(slot uint32, c *conn.Conn, l *login, greet func(pos s
 				g.settle(slot, c, r)
 			}
 		}
-		t.out.SetProof(slot, l.proof)
+		t.out.SetProof(slot, t.out.Proof(slot).WithTurn(l.turn))
 		greet(t.tellPosition(slot, c))
 		return
 	}
@@ -144,7 +143,7 @@ func (t *Tracker) conclude(slot uint32, c *conn.Conn, l *login, greet func(pos s
 	}
 	g.skipMissing(slot, c, user) // sets the connection's place
 	g.updateSum(slot, c)
-	t.out.SetProof(slot, l.proof)
+	t.out.SetProof(slot, t.out.Proof(slot).WithTurn(l.turn))
 	start := t.tellPosition(slot, c)
 
 	switch {

@@ -59,7 +59,7 @@ func (s *Start) checkTurns() (stale string) {
 		}
 	}
 	if turn != 0 && t.issuesProofs() {
-		s.proof = s.proof.WithTurn(turn)
+		s.turn = turn
 	}
 	return stale
 }

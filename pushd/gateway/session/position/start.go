@@ -25,14 +25,14 @@ type Start struct {
 	position   wire.Pos       // last, parsed; it has no epoch if last is invalid
 	resume     *router.Resume // nil if frames carry no positions
 	incomplete bool           // stored messages to the client's groups may be missing
-	proof      wire.Proof     // for the connection's positions
+	turn       int64          // for the connection's positions; see presence.go
 }
 
 // Begin reads the position in a request. assigned are the groups from the token and from back ends.
 func (t *Tracker) Begin(slot uint32, r *wire.Request, users, assigned []string) Start {
 	c := t.conns.Conn(slot)
 	s := Start{tracker: t, slot: slot, conn: c, request: r, users: users, assigned: assigned, last: ownPosition(r.Last, cmp.Or(users...))}
-	t.admissions.inLogin = true
+	t.joins.inLogin = true
 	if p, ok := wire.ParsePos(s.last); ok {
 		s.position = p
 	}
@@ -63,7 +63,7 @@ func (t *Tracker) Begin(slot uint32, r *wire.Request, users, assigned []string) 
 // End forgets the request.
 func (s *Start) End() {
 	s.tracker.logs.login, s.tracker.logs.loginSum = nil, 0
-	s.tracker.admissions.inLogin = false
+	s.tracker.joins.inLogin = false
 }
 
 // Resume returns the argument for router.Router.Login.
@@ -98,7 +98,7 @@ func (s *Start) onlyNewGroups() bool {
 // again after the request has been freed.
 func (s *Start) Finish(hello func(pos string) []byte) {
 	t := s.tracker
-	t.admissions.loggedIn(s)
+	t.joins.loggedIn(s)
 	greet := func(pos string) { t.out.QueueControl(s.slot, hello(pos)) }
 	switch {
 	case s.conn.Is(conn.FlagGuest):
@@ -118,7 +118,7 @@ func (s *Start) Finish(hello func(pos string) []byte) {
 		} else if stale != "" {
 			l.incomplete = true
 		}
-		l.proof = s.proof
+		l.turn = s.turn
 		if s.position.Epoch == "" {
 			s.last = ""
 		}

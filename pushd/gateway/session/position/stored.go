@@ -116,7 +116,8 @@ func (m *Mailboxes) allocate(slot uint32, user uint64) *mailbox {
 		return nil
 	}
 	shard := m.shards.shardFor(slot, user)
-	return m.table.insert(slot, mailbox{Cursor: cursor.New(max(store.CameFirst, m.shards.reader(shard).Last())), user: user, shard: shard})
+	now := max(store.CameFirst, m.shards.reader(shard).Last())
+	return m.table.insert(slot, mailbox{Cursor: cursor.New(now), user: user, shard: shard, since: now})
 }
 
 // removeUser removes a user's mailbox.

@@ -18,13 +18,17 @@ func (t *boxTable) appendState(dst []byte, slot uint32) []byte {
 }
 
 // handOver appends the mailboxes of a connection for the successor of an upgrade.
-func (t *boxTable) handOver(slot uint32, to []handover.Mail) []handover.Mail {
+func (m *Mailboxes) handOver(slot uint32, to []handover.Mail) []handover.Mail {
+	t := &m.table
 	if t.first == nil {
 		return to
 	}
 	for i := t.first[slot]; i != 0; i = t.boxes[i].next {
 		b := &t.boxes[i]
 		one := handover.Mail{User: b.user, At: b.At, Sent: b.sent, Pos: b.pos, Known: b.Known, Unread: b.Behind(), Came: b.Came, Unbound: b.unbound, Acked: b.acked}
+		if b.user == toGroups {
+			one.Since = m.tracker.joins.handOver(slot, b)
+		}
 		for k := range b.marked {
 			one.Marks = append(one.Marks, handover.Mark{Seq: b.seqs[k], At: b.marks[k]})
 		}
@@ -52,9 +56,9 @@ func (m *Mailboxes) takeOver(slot uint32, c *conn.Conn, from []handover.Mail) {
 		b.Came = one.Came
 		b.unbound = one.Unbound
 		b.acked = one.Acked
-		b.Unread = b.Unread || store.ShardOf(b.At) != b.shard // the connection's first user has logged out
-		if b.user == toGroups {                               // the predecessor may not have written all admissions
-			m.tracker.admissions.postpone(b, b.sent)
+		b.Unread = b.Unread || store.ShardOf(b.At) != b.shard          // the connection's first user has logged out
+		if b.since = one.Since; b.since == 0 && b.Known && !b.Unread { // release 0.9.0 has the starts in the store
+			b.since = b.At
 		}
 		for _, k := range one.Marks[:min(len(one.Marks), len(b.marks))] {
 			b.marks[b.marked] = k.At
@@ -108,6 +112,9 @@ func (m *Mailboxes) serve(slot uint32, c *conn.Conn) {
 	if m.store.Inbox.Keeps() {
 		m.addMissing(slot, c)
 	}
+	if j := m.tracker.joins.pending[slot]; j != nil {
+		m.conns.MarkDirty(slot)
+	}
 }
 
 func (m *Mailboxes) addMissing(slot uint32, c *conn.Conn) {
@@ -120,8 +127,8 @@ func (m *Mailboxes) addMissing(slot uint32, c *conn.Conn) {
 			b.Came = store.CameFirst
 			b.pos = m.tracker.states[slot].number()
 			b.unbound = tag == toGroups
-			if b.unbound {
-				m.tracker.admissions.postpone(b, 0)
+			if b.since = store.CameFirst; b.unbound {
+				m.tracker.joins.of(slot).stale = true
 			}
 		}
 		return b

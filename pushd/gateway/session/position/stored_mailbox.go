@@ -15,7 +15,7 @@ type mailbox struct {
 	user          uint64      `handover:"via Mail"` // the hash of the name, or toGroups
 	sent          uint64      `handover:"via Mail"` // the position that frames report
 	acked         uint64      `handover:"via Mail"` // the highest position that the client has acknowledged on this connection
-	unrecorded    uint64      `handover:"rebuilt"`  // of groups: if not 0, the start of admissions that the store lacks
+	since         uint64      `handover:"via Mail"` // of groups: the position from which it may read them; see stored_join.go
 	marks         [4]uint64   `handover:"via Mail"` // positions that were written and not acknowledged
 	seqs          [4]uint32   `handover:"via Mail"` // the numbers of the frames that carried marks
 	pos           uint32      `handover:"via Mail"` // the number of the last ordinary message that was written; see Place
@@ -54,11 +54,11 @@ func (b *mailbox) startLive(last uint64) {
 // restart forgets the position of a mailbox that has written nothing yet.
 func (b *mailbox) restart() {
 	b.Restart(b.Came)
-	*b = mailbox{Cursor: b.Cursor, user: b.user, shard: b.shard, next: b.next, unbound: b.unbound, unrecorded: b.unrecorded}
+	*b = mailbox{Cursor: b.Cursor, user: b.user, shard: b.shard, next: b.next, unbound: b.unbound, since: b.since}
 }
 
 // forgetSent discards the written and acknowledged positions, which have lost their meaning.
 func (b *mailbox) forgetSent() {
 	*b = mailbox{Cursor: b.Cursor, user: b.user, shard: b.shard, next: b.next, pos: b.pos, waiting: b.waiting, held: b.held, unbound: b.unbound,
-		unrecorded: b.unrecorded}
+		since: b.since}
 }

@@ -93,10 +93,15 @@ func (r *backlog) fetch(slot uint32, c *conn.Conn, b *mailbox) {
 		return
 	}
 	follower := ""
+	var limits []store.Limit
 	if b.user == toGroups {
 		var ok bool
 		follower, ok = r.prepareGroups(slot, c, b)
 		if !ok {
+			return
+		}
+		if limits, ok = r.tracker.joins.limits(slot, c, b); !ok {
+			r.retryAfter(slot, b, r.loop.TickEvery())
 			return
 		}
 	}
@@ -120,12 +125,7 @@ func (r *backlog) fetch(slot uint32, c *conn.Conn, b *mailbox) {
 		q.To = nameOf(r.conns, slot, user)
 	} else {
 		q.All = r.tracker.groupsOf(c)
-		if b.unrecorded != 0 {
-			r.tracker.admissions.confirm(slot, c)
-		}
-		if !b.CaughtUp() { // otherwise it only reads what it would have got live, even from a store that has lost its admissions
-			q.Limited = r.tracker.admissions.limited(slot, c)
-		}
+		q.Limited = limits
 		q.Users = slices.DeleteFunc(r.conns.Users(slot), func(u string) bool { return r.shards.shardOf(u) != b.shard })
 		q.Followers = r.tracker.follows.followers(slot)
 		if q.Floor {
@@ -189,6 +189,9 @@ func (r *backlog) fetched(h push.Handle, user uint64, got *store.Batch) {
 			})
 		}
 		r.offerAll(slot, c, b, got)
+		if b.user == toGroups {
+			r.tracker.joins.fetched(slot)
+		}
 	}
 }
 

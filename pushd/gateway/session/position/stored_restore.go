@@ -48,6 +48,9 @@ func (r *backlog) rewind(slot uint32, shard store.Shard, end, lost uint64) (move
 	for b := range r.table.of(slot) {
 		if b.shard == shard && b.Rewind(end, lost) {
 			b.forgetSent()
+			if b.user == toGroups {
+				r.tracker.joins.rewound(slot, b)
+			}
 			moved = true
 		}
 	}

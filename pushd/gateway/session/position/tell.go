@@ -32,8 +32,8 @@ func (t *Tracker) tell(slot uint32, c *conn.Conn) (more bool) {
 		return false
 	}
 	t.updateTurn(slot, c)
-	if len(t.owed) > 0 && t.owed[slot] || t.logs.hasSum(slot, c) && t.out.OwesSum(slot) {
-		t.out.Event(slot, c, protocol.Ping{Pos: t.tellPosition(slot, c)})
+	if len(t.owed) > 0 && t.owed[slot] || t.joins.tickets.tags[slot] != "" || t.logs.hasSum(slot, c) && t.out.OwesSum(slot) {
+		t.out.Event(slot, c, protocol.Ping{Pos: t.joins.tickets.withTags(slot, t.tellPosition(slot, c))})
 	}
 	return t.out.HasControl(slot)
 }

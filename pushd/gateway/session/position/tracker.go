@@ -37,8 +37,8 @@ type Tracker struct {
 	logs    *Subscriptions
 	follows *follows
 
-	admissions admissions
-	revoked    func(slot uint32, c *conn.Conn) error // see Attach
+	joins   joins
+	revoked func(slot uint32, c *conn.Conn) error // see Attach
 
 	states    []Place                // by slot
 	logins    map[push.Handle]*login // that wait for other nodes
@@ -68,7 +68,7 @@ func New(r *conn.Records, messages *conn.Store, access *conn.Access, fleet conn.
 		pollWaits: map[uint32]pollWait{},
 	}
 	t.follows = &follows{conns: r, node: r.Node(), store: messages, tracker: t}
-	t.admissions = admissions{tracker: t}
+	t.joins = joins{tracker: t, pending: map[uint32]*joining{}, tickets: tickets{joins: &t.joins, tags: map[uint32]string{}}}
 	stored, err := newMailboxes(t, record)
 	if err != nil {
 		return nil, err
@@ -136,6 +136,10 @@ func (t *Tracker) GroupLeft(slot uint32, group string) {
 	t.logs.updateSum(slot, t.conns.Conn(slot))
 	t.stored.shards.removeName(true, group)
 	t.stored.leaveGroup(slot)
+	if j := t.joins.pending[slot]; j != nil {
+		delete(j.starts, group)
+	}
+	t.ReasonChanged(slot, t.conns.Conn(slot))
 }
 
 // Leave forgets the positions of a session that ends. The connection must still have its users and groups.
@@ -153,6 +157,8 @@ func (t *Tracker) Leave(slot uint32, c *conn.Conn) {
 	}
 	t.logs.setSumState(slot, sumState{})
 	t.out.StartSum(slot, 0)
+	delete(t.joins.pending, slot)
+	delete(t.joins.tickets.tags, slot)
 	delete(t.owed, slot)
 	delete(t.turned, slot)
 	delete(t.resends, slot)
@@ -191,13 +197,16 @@ func (t *Tracker) Refill(slot uint32, c *conn.Conn, empty bool) bool {
 		return false
 	}
 	t.stored.backlog.drained(slot)
+	if len(t.joins.pending) > 0 && !t.resuming(slot) {
+		t.joins.update(slot, c)
+	}
 	return !t.logs.advance(slot, c) && !t.resendLast(slot, c) && !t.tell(slot, c)
 }
 
 // Tick does the periodic work.
 func (t *Tracker) Tick() {
 	t.stored.backlog.retry()
-	t.admissions.tick()
+	t.joins.tickets.tick()
 	t.endPauses(t.loop.Now())
 }
 

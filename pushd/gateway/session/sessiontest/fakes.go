@@ -46,12 +46,9 @@ type StoreNode struct{}
 
 func (StoreNode) ConfirmAck(_ string, _ uint64, done func(error)) { done(nil) }
 
-func (StoreNode) Admit(a store.Admission) bool {
-	if a.Settled != nil {
-		a.Settled()
-	}
-	return true
-}
+func (StoreNode) Admit(store.Admission) bool { return true }
+
+func (StoreNode) TicketKeys() []string { return []string{"key"} }
 
 func (StoreNode) Prepares() bool { return false }
 

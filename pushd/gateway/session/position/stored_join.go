@@ -1,0 +1,246 @@
+package position
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+	"github.com/pushfleet/pushfleet/pushd/store"
+)
+
+// Where clients authenticate, a connection reads the stored messages of a group without groups.history only from its
+// join on. Its position cannot say when that was: it is one number for all groups, and the client can make it up. A
+// client that resumes proves an earlier join with its ticket (stored_ticket.go). The store adds follows and additions.
+//
+// One start, mailbox.since, serves all groups of a connection that has read the store up to its latest join.
+
+// joins keeps the starts of a loop's connections.
+type joins struct {
+	tracker *Tracker
+	tickets tickets
+
+	inLogin bool                // Start.Finish handles the joins of a login together
+	pending map[uint32]*joining // by slot
+}
+
+// joining is the state of a connection whose groups have different starts, or whose ticket is out of date.
+type joining struct {
+	starts map[string]store.Start // of the groups that do not start at mailbox.since
+	owed   store.Owed             // of the other groups
+
+	brought *brought // until the node has the keys to check it
+	stale   bool     // the connection needs another ticket
+	issued  bool     // the client has yet to get the new ticket
+	tags    string   // see ticket.Ticket.Rest
+	after   int64    // see ticket.Claim.After
+}
+
+func (j *joining) setStart(group string, start store.Start) {
+	if j.starts == nil {
+		j.starts = map[string]store.Start{}
+	}
+	j.starts[group] = start
+}
+
+// latest returns the position from which the connection may read all its groups.
+func (j *joining) latest(b *mailbox) uint64 {
+	since := b.since
+	for _, start := range j.starts {
+		since = max(since, start.Since)
+	}
+	return since
+}
+
+func (js *joins) of(slot uint32) *joining {
+	j := js.pending[slot]
+	if j == nil {
+		j = &joining{}
+		js.pending[slot] = j
+	}
+	return j
+}
+
+func (js *joins) box(slot uint32) *mailbox { return js.tracker.stored.table.box(slot, toGroups) }
+
+func (js *joins) reader(b *mailbox) store.Reader { return js.tracker.stored.shards.reader(b.shard) }
+
+// now returns the position after which a mailbox gets new messages, or store.CameFirst before the node has reached the store.
+func (js *joins) now(b *mailbox) uint64 { return max(store.CameFirst, js.reader(b).Last()) }
+
+// isLimited reports whether a connection may read a group's stored messages only from a start on.
+func (js *joins) isLimited(slot uint32, c *conn.Conn, group string, origin router.Origin) bool {
+	t := js.tracker
+	switch {
+	case c.Users == 0 || t.node.HasHistory(group): // for guests, see mayReplay
+		return false
+	case t.access.Verifier != nil:
+		return true
+	}
+	// The client could have joined any other group at any time.
+	return origin == router.ByBackEnd && t.Follows(slot, group) && !slices.ContainsFunc(t.conns.Users(slot), func(user string) bool {
+		return slices.Contains(t.node.Router.Revocations.Groups(user), group)
+	})
+}
+
+// limited yields the groups for which isLimited is true.
+func (js *joins) limited(slot uint32, c *conn.Conn) iter.Seq2[string, router.Origin] {
+	return func(yield func(string, router.Origin) bool) {
+		for index, origin := range js.tracker.groups.Origins(c.Groups) {
+			if group := js.tracker.node.Router.GroupName(index); js.isLimited(slot, c, group, origin) && !yield(group, origin) {
+				return
+			}
+		}
+	}
+}
+
+// limits returns store.Ask.Limited. ok is false until the node has reached the store.
+func (js *joins) limits(slot uint32, c *conn.Conn, b *mailbox) (limits []store.Limit, ok bool) {
+	if b.CaughtUp() { // it only reads what it would have got live
+		return nil, true
+	}
+	j := cmp.Or(js.pending[slot], &joining{})
+	if !js.resolve(slot, c, b, j) {
+		return nil, false
+	}
+	for group := range js.limited(slot, c) {
+		start, own := j.starts[group]
+		if !own {
+			start = store.Start{Since: b.since, Owed: j.owed}
+		}
+		limits = append(limits, store.Limit{Group: group, Start: start})
+	}
+	return limits, true
+}
+
+// resolve finishes the joins from before the node had reached the store. It returns false if it still has not.
+func (js *joins) resolve(slot uint32, c *conn.Conn, b *mailbox, j *joining) bool {
+	began := js.reader(b).Began()
+	if began == 0 {
+		return false
+	}
+	if b.since <= store.CameFirst {
+		b.since = began
+	}
+	for group, start := range j.starts {
+		if start.Since == store.CameFirst {
+			j.starts[group] = store.Start{Since: began, Owed: start.Owed}
+		}
+	}
+	if j.brought != nil {
+		js.tickets.check(slot, c, b, j)
+	}
+	return true
+}
+
+// loggedIn starts the groups of a new connection.
+func (js *joins) loggedIn(s *Start) {
+	js.inLogin = false
+	b := js.box(s.slot)
+	if b == nil {
+		return
+	}
+	if b.since = js.now(b); b.CaughtUp() {
+		b.since = b.At
+	}
+	j := js.of(s.slot)
+	j.brought = broughtBy(s)
+	for group := range js.limited(s.slot, s.conn) {
+		j.after = max(j.after, js.tickets.passed(s.slot, s.conn, group))
+	}
+	if s.resume != nil {
+		js.tracker.out.SetProof(s.slot, wire.Proof("").WithTicket(j.brought.short()))
+	}
+	js.update(s.slot, s.conn)
+	j.issued = j.issued && s.last != "" // else the hello has it
+}
+
+// Admitted notes that a connection has gained a reason to be in a group. fresh says that it had none.
+func (t *Tracker) Admitted(slot uint32, c *conn.Conn, group string, origin router.Origin, fresh bool) {
+	js := &t.joins
+	b := js.box(slot)
+	if b == nil || js.inLogin || !js.isLimited(slot, c, group, origin) {
+		return
+	}
+	j := js.of(slot)
+	j.after = max(j.after, js.tickets.passed(slot, c, group))
+	j.stale = true
+	t.conns.MarkDirty(slot)
+	switch {
+	case !fresh:
+	case b.CaughtUp():
+		b.since = b.At
+	case t.follows.awaited(slot) && origin == router.ByBackEnd: // it belongs to the login
+		j.setStart(group, store.Start{Since: js.now(b), Owed: store.OwedIfMoved})
+	default:
+		j.setStart(group, store.Start{Since: js.now(b), Owed: store.OwedNothing})
+		b.Unread = true // the read brings the position up to this start
+		t.stored.due.schedule(slot)
+	}
+}
+
+// ReasonChanged notes that a connection has left a group, or that its ticket must begin or cease to cover one.
+func (t *Tracker) ReasonChanged(slot uint32, c *conn.Conn) {
+	if c.Is(conn.FlagResume) && t.access.Verifier != nil && t.joins.box(slot) != nil {
+		t.joins.of(slot).stale = true
+		t.conns.MarkDirty(slot)
+	}
+}
+
+// update replaces a ticket that is out of date, and merges the starts once the connection has passed them all. No frame
+// may be partly written.
+func (js *joins) update(slot uint32, c *conn.Conn) {
+	j := js.pending[slot]
+	if j == nil {
+		return
+	}
+	b := js.box(slot)
+	if b == nil {
+		delete(js.pending, slot)
+		return
+	}
+	if !js.resolve(slot, c, b, j) {
+		return
+	}
+	b.settle(c)
+	if j.stale {
+		js.tickets.issue(slot, c, b, j)
+	}
+	if since := j.latest(b); !j.stale && b.CaughtUp() && b.waiting == 0 {
+		b.since = since
+		js.tickets.finish(slot, c, j)
+		delete(js.pending, slot)
+	}
+}
+
+// fetched follows a read. That has reported all messages before the starts, so the next read need not.
+func (js *joins) fetched(slot uint32) {
+	j := js.pending[slot]
+	if j == nil {
+		return
+	}
+	j.owed = store.OwedNothing
+	for group, start := range j.starts {
+		j.starts[group] = store.Start{Since: start.Since, Owed: store.OwedNothing}
+	}
+	js.tracker.conns.MarkDirty(slot)
+}
+
+// rewound moves the starts that lie past the end of a store which has lost its newest messages.
+func (js *joins) rewound(slot uint32, b *mailbox) {
+	j, last := js.of(slot), js.now(b)
+	b.since, j.stale = min(b.since, last), true
+	for group, start := range j.starts {
+		j.starts[group] = store.Start{Since: min(start.Since, last), Owed: start.Owed}
+	}
+}
+
+// handOver returns the start for the successor of an upgrade, which gives a gap for any message that it withholds.
+func (js *joins) handOver(slot uint32, b *mailbox) uint64 {
+	if j := js.pending[slot]; j != nil {
+		return j.latest(b)
+	}
+	return b.since
+}
