@@ -45,3 +45,6 @@ func (r *Record) Readmitted(user, group string) Absence {
 	}
 	return Absence{ended, slot.at}
 }
+
+// SpreadMax is more than the clocks of two nodes may differ, plus the time in which a revocation reaches a connection.
+const SpreadMax = 10 * time.Second

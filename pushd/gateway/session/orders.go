@@ -55,7 +55,7 @@ func (t *Table) Follow(h push.Handle, change store.FollowChange) {
 		_ = t.removeMember(slot, c, g) // it may have left by itself
 		t.instruments.Tee.Followed(slot, c, "unbind", g)
 	}
-	t.positions.Followed(slot, c, change)
+	t.positions.Stored().Followed(slot, c, change)
 }
 
 // joinFollowed adds a connection to a group that one of its users follows.

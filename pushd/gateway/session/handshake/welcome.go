@@ -99,7 +99,7 @@ func (h *Handshakes) readHistory(slot uint32, c *conn.Conn, r *wire.Request) {
 func (h *Handshakes) respond(slot uint32, c *conn.Conn, r *wire.Request, sample string, codes []string) func(pos string) []byte {
 	hello := protocol.Hello{Conn: h.conns.Handle(slot).String(), Epoch: h.node.Epoch, Heartbeat: h.heartbeat.Interval(slot, c), TTLMS: h.conns.TTLMS(c), RetryMS: r.RetryMS}
 	hello.Sample = sample
-	hello.Incomplete = h.positions.Incomplete(slot, c)
+	hello.Incomplete = h.positions.Stored().Incomplete(slot, c)
 	hello.AllPositions = c.Is(conn.FlagAllPositions)
 	if len(r.Subscriptions) > 0 {
 		hello.Subscribed = make([]bool, len(codes))

@@ -11,6 +11,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/mailbox"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/members"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/position"
@@ -207,7 +208,7 @@ func (s *commands) up(slot uint32, c *conn.Conn, cmd *protocol.Command) (code st
 func (s *commands) ackPosition(slot uint32, c *conn.Conn, cmd *protocol.Command) (code string, err error) {
 	err = s.positions.Stored().Acks().AckPos(slot, c, cmd.Pos)
 	switch {
-	case !errors.Is(err, position.ErrAckAhead):
+	case !errors.Is(err, mailbox.ErrAckAhead):
 		return "bad_field", err
 	case len(cmd.Ref) == 0: // the client has asked for no confirmation
 		return "", nil

@@ -9,8 +9,8 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/mailbox"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
-	"github.com/pushfleet/pushfleet/pushd/gateway/session/position"
 )
 
 // Limits of the responses that wait for the store, or for an earlier response.
@@ -27,13 +27,13 @@ type responses struct {
 	inbox   conn.Inbox
 	loop    *reactor.Loop
 	out     *output.Writer
-	acks    *position.Acks
+	acks    *mailbox.Acks
 	waiting map[push.Handle][]*response
 	count   int           // of all connections
 	holdMax time.Duration // how long an ack may delay the response to another command
 }
 
-func newResponses(r *conn.Records, inbox conn.Inbox, out *output.Writer, acks *position.Acks) *responses {
+func newResponses(r *conn.Records, inbox conn.Inbox, out *output.Writer, acks *mailbox.Acks) *responses {
 	return &responses{conns: r, inbox: inbox, loop: r.Loop, out: out, acks: acks, waiting: map[push.Handle][]*response{}, holdMax: defaultHoldMax}
 }
 

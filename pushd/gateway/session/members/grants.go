@@ -167,7 +167,7 @@ func (m *Set) allows(g *grant, group string) bool {
 func (m *Set) review(slot uint32, c *conn.Conn, grants []grant, loggedOut bool) (left []string) {
 	var assigned []string
 	for _, user := range m.conns.Users(slot) {
-		assigned = slices.Concat(assigned, m.node.Router.Revocations.Groups(user), m.positions.FollowedGroups(user))
+		assigned = slices.Concat(assigned, m.node.Router.Revocations.Groups(user), m.positions.Stored().FollowedGroups(user))
 	}
 	for idx, was := range m.groups.Origins(c.Groups) {
 		name, now := m.node.Router.GroupName(idx), router.Origin(0)
@@ -185,7 +185,7 @@ func (m *Set) review(slot uint32, c *conn.Conn, grants []grant, loggedOut bool) 
 		}
 		m.groups.SetOrigin(idx, c.Groups, now)
 		if (was == router.ByBackEnd) != (now == router.ByBackEnd) {
-			m.positions.ReasonChanged(slot, c)
+			m.positions.Stored().ReasonChanged(slot, c)
 		}
 		if now == 0 {
 			left = append(left, name)

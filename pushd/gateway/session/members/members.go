@@ -179,7 +179,7 @@ func (m *Set) add(slot uint32, c *conn.Conn, group string, origin router.Origin,
 	if err != nil {
 		return false, err
 	}
-	if !m.groups.Fits(idx, c.Groups, func(g uint32) bool { return m.positions.Follows(slot, m.node.Router.GroupName(g)) }) {
+	if !m.groups.Fits(idx, c.Groups, func(g uint32) bool { return m.positions.Stored().Follows(slot, m.node.Router.GroupName(g)) }) {
 		m.node.Router.GroupLeave(idx, m.loop.Index)
 		return false, router.ErrConnGroups
 	}
@@ -191,9 +191,9 @@ func (m *Set) add(slot uint32, c *conn.Conn, group string, origin router.Origin,
 	} else {
 		c.Groups = head
 		m.conns.Settled(slot, c, group)
-		m.positions.GroupJoined(slot, group)
+		m.positions.Stored().GroupJoined(slot, group)
 	}
-	m.positions.Admitted(slot, c, group, origin, !already)
+	m.positions.Stored().Admitted(slot, c, group, origin, !already)
 	return !already, nil
 }
 
@@ -223,7 +223,7 @@ func (m *Set) logout(slot uint32, c *conn.Conn, user string) error {
 		return fmt.Errorf("user %q is not logged in on this connection", user)
 	}
 	c.Users = head
-	m.positions.UserRemoved(slot, user)
+	m.positions.Stored().UserRemoved(slot, user)
 	m.conns.Changed(slot)
 	m.attendUser(slot, c, user, "", false)
 	return nil
@@ -256,7 +256,7 @@ func (m *Set) GroupNames(c *conn.Conn) (names []string) {
 // LimitedGroups returns the number of a connection's groups that count towards conn.groups_max.
 func (m *Set) LimitedGroups(slot uint32, c *conn.Conn) (n int) {
 	for idx := range m.groups.Origins(c.Groups) {
-		if !m.positions.Follows(slot, m.node.Router.GroupName(idx)) {
+		if !m.positions.Stored().Follows(slot, m.node.Router.GroupName(idx)) {
 			n++
 		}
 	}

@@ -101,7 +101,7 @@ func (m *Set) assignedBy(slot uint32, c *conn.Conn, group string) (origin router
 		origin |= router.ByToken
 	}
 	for _, user := range m.conns.Users(slot) {
-		if slices.Contains(m.node.Router.Revocations.Groups(user), group) || slices.Contains(m.positions.FollowedGroups(user), group) {
+		if slices.Contains(m.node.Router.Revocations.Groups(user), group) || slices.Contains(m.positions.Stored().FollowedGroups(user), group) {
 			origin |= router.ByBackEnd
 		}
 	}
@@ -111,7 +111,7 @@ func (m *Set) assignedBy(slot uint32, c *conn.Conn, group string) (origin router
 // Release is like Unbind, but a follower loses only its pass and member list. All groups share one position in the
 // store, so a follower that left would acknowledge this group's messages without receiving them.
 func (m *Set) Release(slot uint32, c *conn.Conn, group string) error {
-	if !m.In(c, group) || !m.positions.Follows(slot, group) {
+	if !m.In(c, group) || !m.positions.Stored().Follows(slot, group) {
 		return m.Unbind(slot, c, group)
 	}
 	if m.rooms.Pass(slot, group) != (protocol.Pass{}) {

@@ -58,7 +58,7 @@ func TestIncompleteLoginSaysSoAndGivesAFollowerOneGap(t *testing.T) {
 			if len(follows) > 0 {
 				pos = c.ExpectType("gap").Str("pos")
 			}
-			r.Eventually("the login is complete", func() bool { return !r.Positions.AwaitsFollows(1) })
+			r.Eventually("the login is complete", func() bool { return !r.Positions.Stored().Incomplete(1, r.Conns.Conn(1)) })
 			disconnect(r, c)
 			c = r.WS("user=u&resume=1&last=" + pos)
 			if c.Hello["incomplete"] != nil {
@@ -117,7 +117,7 @@ func TestEmptyPollSaysIfTheStoreWasNotRead(t *testing.T) {
 			c.Ask("user=u")
 			r.Eventually("the poll waits", r.Waiting(1))
 			if expected && !want {
-				r.Eventually("the store is read", func() bool { return !r.Positions.Stored().Behind(1) })
+				r.Eventually("the store is read", func() bool { return !r.Positions.Stored().Unread(1) })
 			}
 			r.Do(func() { r.Conns.Due(1, conn.DuePoll, time.Millisecond) })
 			frames, _ := c.Answer()

@@ -5,7 +5,6 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
-	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // This file has one function for each kind of gap. The kinds differ in what happens to the client's position.
@@ -24,7 +23,7 @@ func (t *Tracker) Lost(h push.Handle) {
 
 // incomplete reports messages that a connection may have missed, although its position stays valid.
 func (t *Tracker) incomplete(slot uint32, c *conn.Conn) {
-	t.sendGap(slot, c, protocol.Gap{After: t.stored.frames.position(slot, c)})
+	t.sendGap(slot, c, protocol.Gap{After: t.stored.Position(slot, c)})
 }
 
 // hasMissed is the rule for the gap of a login, for a subscription that has no place. A position that is not found gives a
@@ -73,26 +72,6 @@ func (t *Tracker) connectionGap(slot uint32, c *conn.Conn, after, pos string) {
 	if c.Protocol().Polled { // other transports get the last values when they join
 		c.Set(conn.FlagMissed)
 	}
-}
-
-// jump calls move, which reports whether it has moved mailboxes past messages that the store has lost or deleted.
-// The gap then leads from the old position to the new one. reason is that of protocol.Gap.
-func (r *backlog) jump(slot uint32, c *conn.Conn, reason string, move func() bool) {
-	before := r.frames.position(slot, c)
-	if move() {
-		if !c.Is(conn.FlagFresh) || reason != "" { // without a position, the gap is only a precaution
-			r.conns.CountGap(slot, c, "retention", 1)
-		}
-		r.tracker.sendGap(slot, c, protocol.Gap{Reason: reason, After: before, Pos: r.frames.position(slot, c)})
-	}
-}
-
-// reasonOf returns the reason for the gap before a batch.
-func reasonOf(got *store.Batch) string {
-	if got.Parked > 0 {
-		return "parked"
-	}
-	return ""
 }
 
 // staleList notifies a poll that it may have missed join and leave frames of a group, but no message. The poll

@@ -3,7 +3,6 @@ package position
 import (
 	"math"
 	"slices"
-	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
@@ -129,9 +128,6 @@ func (g *Subscriptions) absence(slot uint32, c *conn.Conn, group string) (latest
 // beginsInAbsence reports whether a replay from a place may have messages from the time of a user's absence. A client that
 // has had a message since the absence began has been back, even if another node saw that.
 func (g *Subscriptions) beginsInAbsence(r *subscription, place recent.Place) bool {
-	return r.absence.To != 0 && r.log.PublishedBefore(place) <= r.absence.From+skewMax.Microseconds() &&
+	return r.absence.To != 0 && r.log.PublishedBefore(place) <= r.absence.From+revocation.SpreadMax.Microseconds() &&
 		r.log.Any(place, func(msg slab.Ref) bool { return g.tracker.publishedAt(msg).UnixMicro() < r.absence.To })
 }
-
-// skewMax is more than the clocks of two nodes may differ, plus the time in which a revocation reaches a connection.
-const skewMax = 10 * time.Second

@@ -19,7 +19,7 @@ func (t *Tracker) Quiesce(finishFanOuts func()) {
 func (t *Tracker) HandOver(slot uint32, d *handover.Conn) {
 	t.states[slot].saveFields(d)
 	t.logs.handOverSum(slot, d)
-	d.Mail = t.stored.handOver(slot, d.Mail)
+	d.Mail = t.stored.HandOver(slot, d.Mail)
 }
 
 // TakeOver restores the positions of a connection whose users, groups and queue have been restored.
@@ -27,8 +27,8 @@ func (t *Tracker) TakeOver(c *conn.Conn, d *handover.Conn) {
 	t.states[d.Slot] = Place{}
 	t.states[d.Slot].restoreFields(d)
 	t.logs.takeOverSum(c, d)
-	t.stored.takeOver(d.Slot, c, d.Mail)
+	t.stored.TakeOver(d.Slot, c, d.Mail)
 }
 
 // Serve continues to deliver stored messages to a connection, once this process owns it.
-func (t *Tracker) Serve(slot uint32, c *conn.Conn) { t.stored.serve(slot, c) }
+func (t *Tracker) Serve(slot uint32, c *conn.Conn) { t.stored.Serve(slot, c) }

@@ -17,7 +17,7 @@ func TestPrecopyNoticesAChangedMailbox(t *testing.T) {
 		copies.Grow()
 		copies.Update(1)
 		before := copies.Update(1)
-		r.Positions.Stored().SetBufferPosition(1, 5)
+		r.Positions.Stored().SetNumber(1, r.Conns.Conn(1), 5)
 		if after := copies.Update(1); before != conn.Unchanged || after != conn.StateChanged {
 			t.Errorf("the pre-copy reports the changes %d and %d", before, after)
 		}

@@ -22,12 +22,12 @@ func (t *Tracker) resendLast(slot uint32, c *conn.Conn) (more bool) {
 	for c.Receiving() && (len(r.groups) > 0 || c.Is(conn.FlagMissed)) {
 		if len(r.groups) == 0 {
 			c.Clear(conn.FlagMissed)
-			r.groups = t.groupsOf(c)
+			r.groups = t.stored.GroupNames(c)
 			continue
 		}
 		group := r.groups[0]
 		r.groups = r.groups[1:]
-		if _, ok := t.node.Router.Retained.Get(group); !ok || t.follows.origin(c, group) == 0 {
+		if _, ok := t.node.Router.Retained.Get(group); !ok || !t.isMember(c, group) {
 			continue
 		}
 		t.conns.UpdateClock()
@@ -39,4 +39,9 @@ func (t *Tracker) resendLast(slot uint32, c *conn.Conn) (more bool) {
 		}
 	}
 	return false
+}
+
+func (t *Tracker) isMember(c *conn.Conn, group string) bool {
+	index, _ := t.node.Router.GroupLookup([]byte(group))
+	return t.groups.Origin(index, c.Groups) != 0
 }

@@ -81,7 +81,7 @@ func (t *Tracker) continueLogin(slot uint32, c *conn.Conn) {
 	t.conns.UpdateClock()
 	if l.last != "" {
 		t.conclude(slot, c, l, nil)
-		t.stored.due.schedule(slot)
+		t.stored.Schedule(slot)
 		return
 	}
 	if l.greeted || c.Queue.Count > 0 {

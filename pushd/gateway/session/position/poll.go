@@ -23,7 +23,7 @@ const (
 
 // DelaysPoll reports whether a poll that could end must first hear from the store or from a group's log.
 func (t *Tracker) DelaysPoll(slot uint32) bool {
-	if t.pollWaits[slot] == pollOverdue || !t.logs.lacksPosition(slot) && !t.stored.table.reading(slot) {
+	if t.pollWaits[slot] == pollOverdue || !t.logs.lacksPosition(slot) && !t.stored.Reading(slot) {
 		return false
 	}
 	if t.pollWaits[slot] != pollDelayed {
@@ -35,7 +35,7 @@ func (t *Tracker) DelaysPoll(slot uint32) bool {
 
 // releasePoll lets a delayed poll end once the store has answered or failed.
 func (t *Tracker) releasePoll(slot uint32) {
-	if t.pollWaits[slot] == pollDelayed && !t.stored.table.reading(slot) {
+	if t.pollWaits[slot] == pollDelayed && !t.stored.Reading(slot) {
 		t.conns.MarkDirty(slot)
 	}
 }
@@ -43,7 +43,7 @@ func (t *Tracker) releasePoll(slot uint32) {
 // PollTimedOut tells a poll that the store has not been read, so that its response does not pass for an empty inbox.
 func (t *Tracker) PollTimedOut(slot uint32, c *conn.Conn) {
 	t.pollWaits[slot] = pollOverdue
-	if t.Incomplete(slot, c) || t.stored.table.unread(slot) {
+	if t.stored.Incomplete(slot, c) || t.stored.Unread(slot) {
 		t.out.Event(slot, c, protocol.Ping{Incomplete: true})
 	}
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // Start finds the first position of a session. The handshake calls Tracker.Begin, logs the users in with Resume,
@@ -32,7 +33,7 @@ type Start struct {
 func (t *Tracker) Begin(slot uint32, r *wire.Request, users, assigned []string) Start {
 	c := t.conns.Conn(slot)
 	s := Start{tracker: t, slot: slot, conn: c, request: r, users: users, assigned: assigned, last: ownPosition(r.Last, cmp.Or(users...))}
-	t.joins.inLogin = true
+	t.stored.SetInLogin(true)
 	if p, ok := wire.ParsePos(s.last); ok {
 		s.position = p
 	}
@@ -63,7 +64,7 @@ func (t *Tracker) Begin(slot uint32, r *wire.Request, users, assigned []string) 
 // End forgets the request.
 func (s *Start) End() {
 	s.tracker.logs.login, s.tracker.logs.loginSum = nil, 0
-	s.tracker.joins.inLogin = false
+	s.tracker.stored.SetInLogin(false)
 }
 
 // Resume returns the argument for router.Router.Login.
@@ -73,7 +74,7 @@ func (s *Start) Resume() *router.Resume { return s.resume }
 func (s *Start) LoggedIn() {
 	if s.resume != nil {
 		inGroups := len(s.assigned)+len(s.request.Subscriptions) > 0
-		complete := s.tracker.stored.resume(s.slot, s.conn, s.users[0], s.last, inGroups, !s.request.NoAck)
+		complete := s.tracker.stored.Resume(s.slot, s.conn, s.users[0], s.last, inGroups, !s.request.NoAck)
 		s.incomplete = !complete && !s.onlyNewGroups() || s.mayHaveLostUnnamedGroup()
 	}
 }
@@ -91,14 +92,18 @@ func (s *Start) mayHaveLostUnnamedGroup() bool {
 
 // onlyNewGroups reports whether the client expects no earlier stored messages from any of its groups.
 func (s *Start) onlyNewGroups() bool {
-	return s.request.Joining && len(s.assigned) == 0 && s.conn.Groups == 0 && s.tracker.stored.table.box(s.slot, toGroups) != nil
+	return s.request.Joining && len(s.assigned) == 0 && s.conn.Groups == 0 && s.tracker.stored.ReadsGroups(s.slot)
 }
 
 // Finish queues the frame that hello encodes with a position, and then replays the missed messages. hello may be called
 // again after the request has been freed.
 func (s *Start) Finish(hello func(pos string) []byte) {
 	t := s.tracker
-	t.joins.loggedIn(s)
+	var from *wire.Pos
+	if s.resume != nil && s.last != "" {
+		from = &s.position
+	}
+	t.stored.LoggedIn(s.slot, s.conn, s.request, from, s.assigned)
 	greet := func(pos string) { t.out.QueueControl(s.slot, hello(pos)) }
 	switch {
 	case s.conn.Is(conn.FlagGuest):
@@ -124,7 +129,7 @@ func (s *Start) Finish(hello func(pos string) []byte) {
 		}
 		t.beginLogin(s.slot, s.conn, &l, s.last)
 	}
-	t.Announce(s.slot, s.users, t.groupsOf(s.conn))
+	t.Announce(s.slot, s.users, t.stored.GroupNames(s.conn))
 }
 
 // subscribeUser starts the subscription to the user's own log.
@@ -176,4 +181,27 @@ func (s *Start) subscribeRest() {
 		g.resumeBySum(s.slot)
 	}
 	g.login, g.loginSum = nil, 0
+}
+
+func (s *Start) finishGuest(greet func(pos string)) {
+	t := s.tracker
+	complete := s.request.Last == "" || t.stored.ResumeGuest(s.slot, s.conn, s.position)
+	start := t.stored.Position(s.slot, s.conn)
+	if complete {
+		greet(start)
+		return
+	}
+	if start == "" { // a position without a store replaces the client's, so that the gap does not repeat
+		start = string(wire.Pos{Epoch: t.node.Epoch}.Append(nil))
+	}
+	greet("") // the gap has the position
+	t.connectionGap(s.slot, s.conn, s.request.Last, start)
+}
+
+// ownPosition returns the position that a client has sent, or "" if it is another user's.
+func ownPosition(last, user string) string {
+	if p, _ := wire.ParsePos(last); p.Foreign(wire.OwnerOf(store.Hash([]byte(user)))) {
+		return ""
+	}
+	return last
 }

@@ -289,7 +289,7 @@ func (g *Subscriptions) sendPosition(slot uint32, c *conn.Conn, r *subscription)
 	if ok && g.needsFrame(r) {
 		pos := ""
 		if !g.tracker.resuming(slot) {
-			pos = g.tracker.stored.frames.position(slot, c) // it has a part for stored group messages only since the first group
+			pos = g.tracker.stored.Position(slot, c) // it has a part for stored group messages only since the first group
 		}
 		g.onlyPositions = g.out.EventSoon(slot, c, protocol.GroupPosition{Group: r.name.Text, GroupPos: position.String(), Pos: pos})
 	}

@@ -48,7 +48,7 @@ func choosesPositions(r *wire.Request) bool {
 // an EventSource has no other way to ask for one.
 func (g *Subscriptions) beginSum(s *Start) {
 	r, sum := s.request, wire.SumOf(s.position.Epoch)
-	inGroups := len(s.assigned)+len(s.tracker.FollowedGroups(s.users[0])) > 0 || len(r.Subscriptions) > 0 && !choosesPositions(r)
+	inGroups := len(s.assigned)+len(s.tracker.stored.FollowedGroups(s.users[0])) > 0 || len(r.Subscriptions) > 0 && !choosesPositions(r)
 	if untouched := g.openBroadcasts().Untouched(); untouched && sum == 0 && !inGroups && r.Proto != push.ProtoSSE {
 		return
 	}

@@ -18,12 +18,10 @@ func (t *Tracker) bufferPosition(slot uint32, c *conn.Conn) string {
 func (t *Tracker) tellPosition(slot uint32, c *conn.Conn) string {
 	delete(t.owed, slot)
 	t.out.TellSum(slot)
-	b := t.stored.table.sole(slot, c)
-	if b == nil {
+	if !t.stored.SetNumber(slot, c, t.states[slot].number()) {
 		return t.bufferPosition(slot, c)
 	}
-	b.pos = t.states[slot].number()
-	return t.stored.frames.position(slot, c)
+	return t.stored.Position(slot, c)
 }
 
 // tell sends a position that no message has carried. The output must be empty. It reports whether there is more to write.
@@ -32,8 +30,8 @@ func (t *Tracker) tell(slot uint32, c *conn.Conn) (more bool) {
 		return false
 	}
 	t.updateTurn(slot, c)
-	if len(t.owed) > 0 && t.owed[slot] || t.joins.tickets.tags[slot] != "" || t.logs.hasSum(slot, c) && t.out.OwesSum(slot) {
-		t.out.Event(slot, c, protocol.Ping{Pos: t.joins.tickets.withTags(slot, t.tellPosition(slot, c))})
+	if len(t.owed) > 0 && t.owed[slot] || t.stored.OwesTags(slot) || t.logs.hasSum(slot, c) && t.out.OwesSum(slot) {
+		t.out.Event(slot, c, protocol.Ping{Pos: t.stored.WithTags(slot, t.tellPosition(slot, c))})
 	}
 	return t.out.HasControl(slot)
 }

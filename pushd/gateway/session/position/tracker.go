@@ -1,14 +1,10 @@
 // Package position owns the positions of a loop's connections, and decides when a client gets a gap.
 //
 // A position never passes a message that was neither queued nor covered by a gap. Messages come from two sources: the
-// logs of package recent (Subscriptions) and the store (Mailboxes). Other packages only report events, such as a login, a
+// logs of package recent (Subscriptions) and the store (package mailbox). Other packages only report events, such as a login, a
 // message or an empty queue. All gaps are sent in gap.go.
 //
 // Messages that a connection's queue drops are a separate case: package output reports them by their frame numbers.
-//
-// A connection that reads group messages from the store gets only messages that its node has already seen in the
-// stream. Until a node has opened the store and read which groups the user follows, a connection keeps the position
-// that the client sent (stored_resume.go).
 package position
 
 import (
@@ -18,6 +14,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/instrument"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/mailbox"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 )
 
@@ -33,11 +30,9 @@ type Tracker struct {
 	out    *output.Writer
 	groups *router.Members
 
-	stored  *Mailboxes
-	logs    *Subscriptions
-	follows *follows
+	stored *mailbox.Set
+	logs   *Subscriptions
 
-	joins   joins
 	revoked func(slot uint32, c *conn.Conn) error // see Attach
 
 	states    []Place                // by slot
@@ -52,9 +47,6 @@ type Tracker struct {
 	resumesAtLogin bool        // during the first read of a login
 }
 
-// JoinFunc adds a connection to a group.
-type JoinFunc func(slot uint32, c *conn.Conn, group string, origin router.Origin) error
-
 // New returns the tracker of a loop. Attach must follow.
 func New(r *conn.Records, messages *conn.Store, access *conn.Access, fleet conn.Fleet, out *output.Writer, groups *router.Members, record *instrument.History) (*Tracker, error) {
 	t := &Tracker{
@@ -67,14 +59,16 @@ func New(r *conn.Records, messages *conn.Store, access *conn.Access, fleet conn.
 		resends:   map[uint32]resend{},
 		pollWaits: map[uint32]pollWait{},
 	}
-	t.follows = &follows{conns: r, node: r.Node(), store: messages, tracker: t}
-	t.joins = joins{tracker: t, pending: map[uint32]*joining{}, tickets: tickets{joins: &t.joins, tags: map[uint32]string{}}}
-	stored, err := newMailboxes(t, record)
+	stored, err := mailbox.New(r, messages, access, out, groups, record, mailbox.Tracker{
+		Resuming: t.resuming, ReleasePoll: t.releasePoll, Offer: t.offer, SendGap: t.sendGap, Incomplete: t.incomplete, Announce: t.Announce,
+		IssuesProofs: t.issuesProofs, HasPeers: fleet.Others != nil,
+		Number: func(slot uint32) uint32 { return t.states[slot].number() },
+		Owe:    func(slot uint32) { t.owed[slot] = true },
+	})
 	if err != nil {
 		return nil, err
 	}
 	t.stored = stored
-	t.follows.stored = stored
 	t.logs = &Subscriptions{
 		conns: r, node: r.Node(), loop: r.Loop, queues: r.Queues, tracker: t, out: out,
 		starting: map[push.Handle][]*subscription{},
@@ -85,17 +79,17 @@ func New(r *conn.Records, messages *conn.Store, access *conn.Access, fleet conn.
 
 // Attach supplies the calls into higher parts. fanningOut reports whether an ordinary message to a group has yet to
 // reach some members, and revoked why the tokens of a connection no longer count.
-func (t *Tracker) Attach(join JoinFunc, fanningOut func(group uint32) bool, revoked func(slot uint32, c *conn.Conn) error) {
+func (t *Tracker) Attach(join mailbox.JoinFunc, fanningOut func(group uint32) bool, revoked func(slot uint32, c *conn.Conn) error) {
 	t.revoked = revoked
-	t.follows.joinGroup = join
+	t.stored.Attach(join, revoked)
 	t.logs.fanningOut = fanningOut
 }
 
 // Close frees the tracker's memory. The loop must have ended.
-func (t *Tracker) Close() error { return t.stored.close() }
+func (t *Tracker) Close() error { return t.stored.Close() }
 
 // Stored returns the positions in the store.
-func (t *Tracker) Stored() *Mailboxes { return t.stored }
+func (t *Tracker) Stored() *mailbox.Set { return t.stored }
 
 // Logs returns the positions in the logs.
 func (t *Tracker) Logs() *Subscriptions { return t.logs }
@@ -103,13 +97,7 @@ func (t *Tracker) Logs() *Subscriptions { return t.logs }
 // UserAdded starts the stored messages and followed groups of a user who has logged in. further is set if the
 // connection has other users. After the error router.ErrGroups, the connection must be closed.
 func (t *Tracker) UserAdded(slot uint32, c *conn.Conn, user string, further bool) error {
-	waits := t.stored.register(slot, user, false)
-	t.stored.shards.addName(false, user)
-	t.stored.addUser(slot, user)
-	if !waits || !further { // a further user gets only new group messages
-		t.follows.await(slot, user)
-	}
-	_, err := t.follows.join(slot, c, t.FollowedGroups(user))
+	err := t.stored.UserAdded(slot, c, user, further)
 	if further {
 		t.out.SetProof(slot, "")
 		c.Clear(conn.FlagResume) // a position belongs to one user
@@ -117,35 +105,16 @@ func (t *Tracker) UserAdded(slot uint32, c *conn.Conn, user string, further bool
 	return err
 }
 
-// UserRemoved undoes UserAdded. The connection stays in its groups.
-func (t *Tracker) UserRemoved(slot uint32, user string) {
-	t.stored.shards.removeName(false, user)
-	t.stored.removeUser(slot, user)
-}
-
-// GroupJoined starts the stored messages of a group that a connection has joined.
-func (t *Tracker) GroupJoined(slot uint32, group string) {
-	t.stored.shards.addName(true, group)
-	t.stored.addGroups(slot)
-	t.stored.register(slot, group, true)
-}
-
-// GroupLeft undoes GroupJoined.
+// GroupLeft ends the messages of a group that a connection has left.
 func (t *Tracker) GroupLeft(slot uint32, group string) {
 	t.logs.leave(slot, group)
 	t.logs.updateSum(slot, t.conns.Conn(slot))
-	t.stored.shards.removeName(true, group)
-	t.stored.leaveGroup(slot)
-	if j := t.joins.pending[slot]; j != nil {
-		delete(j.starts, group)
-	}
-	t.ReasonChanged(slot, t.conns.Conn(slot))
+	t.stored.GroupLeft(slot, group)
 }
 
 // Leave forgets the positions of a session that ends. The connection must still have its users and groups.
 func (t *Tracker) Leave(slot uint32, c *conn.Conn) {
-	t.stored.shards.eachName(slot, c, t.stored.shards.removeName)
-	t.stored.removeAll(slot)
+	t.stored.Leave(slot, c)
 	h := t.conns.Handle(slot)
 	delete(t.logs.starting, h)
 	if l := t.logins[h]; l != nil {
@@ -157,8 +126,6 @@ func (t *Tracker) Leave(slot uint32, c *conn.Conn) {
 	}
 	t.logs.setSumState(slot, sumState{})
 	t.out.StartSum(slot, 0)
-	delete(t.joins.pending, slot)
-	delete(t.joins.tickets.tags, slot)
 	delete(t.owed, slot)
 	delete(t.turned, slot)
 	delete(t.resends, slot)
@@ -196,37 +163,24 @@ func (t *Tracker) Refill(slot uint32, c *conn.Conn, empty bool) bool {
 	if !empty {
 		return false
 	}
-	t.stored.backlog.drained(slot)
-	if len(t.joins.pending) > 0 && !t.resuming(slot) {
-		t.joins.update(slot, c)
-	}
+	t.stored.Drained(slot, c)
 	return !t.logs.advance(slot, c) && !t.resendLast(slot, c) && !t.tell(slot, c)
 }
 
 // Tick does the periodic work.
 func (t *Tracker) Tick() {
-	t.stored.backlog.retry()
-	t.joins.tickets.tick()
+	t.stored.Tick()
 	t.endPauses(t.loop.Now())
 }
 
 // Due handles the deadlines conn.DueStore and conn.DueReplay.
 func (t *Tracker) Due(slot uint32, c *conn.Conn, kind uint8) {
 	if kind == conn.DueStore {
-		t.stored.due.schedule(slot)
+		t.stored.Schedule(slot)
 	} else if c.State() == conn.StateOpen {
 		t.inheritReplay(slot, c)
 		t.conns.MarkDirty(slot)
 	}
-}
-
-// groupsOf never returns nil, which has another meaning in store.Ask.
-func (t *Tracker) groupsOf(c *conn.Conn) []string {
-	names := []string{}
-	for _, group := range t.groups.Groups(c.Groups) {
-		names = append(names, t.node.Router.GroupName(group))
-	}
-	return names
 }
 
 // issuesProofs is false while a client may meet a node that refuses a position with a wire.Proof.

@@ -56,7 +56,7 @@ func TestClientThatDisconnectsBeforeJoiningItsFollowedGroups(t *testing.T) {
 				r.Table.MailCame()
 			})
 			if s.halfOpen {
-				r.Eventually("joined", func() bool { return !r.Positions.AwaitsFollows(1) })
+				r.Eventually("joined", func() bool { return !r.Positions.Stored().Incomplete(1, r.Conns.Conn(1)) })
 				disconnect()
 			}
 			for _, wantGap := range []bool{s.wantGap, false} {

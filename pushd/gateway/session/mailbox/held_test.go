@@ -1,4 +1,4 @@
-package position_test
+package mailbox_test
 
 import (
 	"fmt"
@@ -76,7 +76,7 @@ func TestOneTriesForAll(t *testing.T) {
 	r.Eventually("all have what is stored", func() bool {
 		r.Positions.Stored().RetryNow()
 		for slot := uint32(1); slot < r.Conns.High(); slot++ {
-			if r.Positions.Stored().Behind(slot) {
+			if r.Positions.Stored().Unread(slot) {
 				return false
 			}
 		}

@@ -1,4 +1,4 @@
-package position
+package mailbox
 
 import (
 	"cmp"
@@ -13,13 +13,13 @@ import (
 
 // Where clients authenticate, a connection reads the stored messages of a group without groups.history only from its
 // join on. Its position cannot say when that was: it is one number for all groups, and the client can make it up. A
-// client that resumes proves an earlier join with its ticket (stored_ticket.go). The store adds follows and additions.
+// client that resumes proves an earlier join with its ticket (ticket.go). The store adds follows and additions.
 //
 // One start, mailbox.since, serves all groups of a connection that has read the store up to its latest join.
 
 // joins keeps the starts of a loop's connections.
 type joins struct {
-	tracker *Tracker
+	set     *Set
 	tickets tickets
 
 	inLogin bool                // Start.Finish handles the joins of a login together
@@ -63,16 +63,16 @@ func (js *joins) of(slot uint32) *joining {
 	return j
 }
 
-func (js *joins) box(slot uint32) *mailbox { return js.tracker.stored.table.box(slot, toGroups) }
+func (js *joins) box(slot uint32) *mailbox { return js.set.table.box(slot, toGroups) }
 
-func (js *joins) reader(b *mailbox) store.Reader { return js.tracker.stored.shards.reader(b.shard) }
+func (js *joins) reader(b *mailbox) store.Reader { return js.set.shards.reader(b.shard) }
 
 // now returns the position after which a mailbox gets new messages, or store.CameFirst before the node has reached the store.
 func (js *joins) now(b *mailbox) uint64 { return max(store.CameFirst, js.reader(b).Last()) }
 
 // isLimited reports whether a connection may read a group's stored messages only from a start on.
 func (js *joins) isLimited(slot uint32, c *conn.Conn, group string, origin router.Origin) bool {
-	t := js.tracker
+	t := js.set
 	switch {
 	case c.Users == 0 || t.node.HasHistory(group): // for guests, see mayReplay
 		return false
@@ -88,8 +88,8 @@ func (js *joins) isLimited(slot uint32, c *conn.Conn, group string, origin route
 // limited yields the groups for which isLimited is true.
 func (js *joins) limited(slot uint32, c *conn.Conn) iter.Seq2[string, router.Origin] {
 	return func(yield func(string, router.Origin) bool) {
-		for index, origin := range js.tracker.groups.Origins(c.Groups) {
-			if group := js.tracker.node.Router.GroupName(index); js.isLimited(slot, c, group, origin) && !yield(group, origin) {
+		for index, origin := range js.set.groups.Origins(c.Groups) {
+			if group := js.set.node.Router.GroupName(index); js.isLimited(slot, c, group, origin) && !yield(group, origin) {
 				return
 			}
 		}
@@ -135,31 +135,36 @@ func (js *joins) resolve(slot uint32, c *conn.Conn, b *mailbox, j *joining) bool
 	return true
 }
 
-// loggedIn starts the groups of a new connection.
-func (js *joins) loggedIn(s *Start) {
+// SetInLogin brackets a login, whose joins LoggedIn handles together.
+func (m *Set) SetInLogin(inLogin bool) { m.joins.inLogin = inLogin }
+
+// LoggedIn starts the groups of a new connection. from is the position from which it resumes, or nil. assigned are the
+// groups from the token and from back ends.
+func (m *Set) LoggedIn(slot uint32, c *conn.Conn, r *wire.Request, from *wire.Pos, assigned []string) {
+	js := &m.joins
 	js.inLogin = false
-	b := js.box(s.slot)
+	b := js.box(slot)
 	if b == nil {
 		return
 	}
 	if b.since = js.now(b); b.CaughtUp() {
 		b.since = b.At
 	}
-	j := js.of(s.slot)
-	j.brought = broughtBy(s)
-	for group := range js.limited(s.slot, s.conn) {
-		j.after = max(j.after, js.tickets.passed(s.slot, s.conn, group))
+	j := js.of(slot)
+	j.brought = broughtBy(r, from, assigned)
+	for group := range js.limited(slot, c) {
+		j.after = max(j.after, js.tickets.passed(slot, c, group))
 	}
-	if s.resume != nil {
-		js.tracker.out.SetProof(s.slot, wire.Proof("").WithTicket(j.brought.short()))
+	if from != nil {
+		m.out.SetProof(slot, wire.Proof("").WithTicket(j.brought.short()))
 	}
-	js.update(s.slot, s.conn)
-	j.issued = j.issued && s.last != "" // else the hello has it
+	js.update(slot, c)
+	j.issued = j.issued && from != nil // else the hello has it
 }
 
 // Admitted notes that a connection has gained a reason to be in a group. fresh says that it had none.
-func (t *Tracker) Admitted(slot uint32, c *conn.Conn, group string, origin router.Origin, fresh bool) {
-	js := &t.joins
+func (m *Set) Admitted(slot uint32, c *conn.Conn, group string, origin router.Origin, fresh bool) {
+	js := &m.joins
 	b := js.box(slot)
 	if b == nil || js.inLogin || !js.isLimited(slot, c, group, origin) {
 		return
@@ -167,25 +172,25 @@ func (t *Tracker) Admitted(slot uint32, c *conn.Conn, group string, origin route
 	j := js.of(slot)
 	j.after = max(j.after, js.tickets.passed(slot, c, group))
 	j.stale = true
-	t.conns.MarkDirty(slot)
+	m.conns.MarkDirty(slot)
 	switch {
 	case !fresh:
 	case b.CaughtUp():
 		b.since = b.At
-	case t.follows.awaited(slot) && origin == router.ByBackEnd: // it belongs to the login
+	case m.follows.awaited(slot) && origin == router.ByBackEnd: // it belongs to the login
 		j.setStart(group, store.Start{Since: js.now(b), Owed: store.OwedIfMoved})
 	default:
 		j.setStart(group, store.Start{Since: js.now(b), Owed: store.OwedNothing})
 		b.Unread = true // the read brings the position up to this start
-		t.stored.due.schedule(slot)
+		m.due.schedule(slot)
 	}
 }
 
 // ReasonChanged notes that a connection has left a group, or that its ticket must begin or cease to cover one.
-func (t *Tracker) ReasonChanged(slot uint32, c *conn.Conn) {
-	if c.Is(conn.FlagResume) && t.access.Verifier != nil && t.joins.box(slot) != nil {
-		t.joins.of(slot).stale = true
-		t.conns.MarkDirty(slot)
+func (m *Set) ReasonChanged(slot uint32, c *conn.Conn) {
+	if c.Is(conn.FlagResume) && m.access.Verifier != nil && m.joins.box(slot) != nil {
+		m.joins.of(slot).stale = true
+		m.conns.MarkDirty(slot)
 	}
 }
 
@@ -225,7 +230,7 @@ func (js *joins) fetched(slot uint32) {
 	for group, start := range j.starts {
 		j.starts[group] = store.Start{Since: start.Since, Owed: store.OwedNothing}
 	}
-	js.tracker.conns.MarkDirty(slot)
+	js.set.conns.MarkDirty(slot)
 }
 
 // rewound moves the starts that lie past the end of a store which has lost its newest messages.

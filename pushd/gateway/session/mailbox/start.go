@@ -1,4 +1,4 @@
-package position
+package mailbox
 
 import (
 	"slices"
@@ -37,7 +37,7 @@ func (r *backlog) prepareGroups(slot uint32, c *conn.Conn, b *mailbox) (follower
 		return "", false
 	}
 	if b.unbound {
-		r.tracker.follows.complete(slot, c)
+		r.set.follows.complete(slot, c)
 		if !c.Receiving() {
 			return "", false
 		}
@@ -50,7 +50,7 @@ func (r *backlog) prepareGroups(slot uint32, c *conn.Conn, b *mailbox) (follower
 	if b.Known {
 		return "", true
 	}
-	if followers := slices.DeleteFunc(r.tracker.follows.followers(slot), elsewhere); len(followers) > 0 {
+	if followers := slices.DeleteFunc(r.set.follows.followers(slot), elsewhere); len(followers) > 0 {
 		return followers[0], true
 	}
 	from := b.Came

@@ -1,4 +1,4 @@
-package position
+package mailbox
 
 import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
@@ -27,8 +27,8 @@ func (fr *frames) guestPosition(slot uint32, c *conn.Conn, p *framePosition) boo
 	return true
 }
 
-// resumeGuest continues after a guest's position. It returns false if stored messages may be missing.
-func (m *Mailboxes) resumeGuest(slot uint32, c *conn.Conn, p wire.Pos) bool {
+// ResumeGuest continues after a guest's position. It returns false if stored messages may be missing.
+func (m *Set) ResumeGuest(slot uint32, c *conn.Conn, p wire.Pos) bool {
 	if c.Groups == 0 || p.Epoch != "" && !coversStore(p) {
 		return true
 	}
@@ -45,19 +45,4 @@ func (m *Mailboxes) resumeGuest(slot uint32, c *conn.Conn, p wire.Pos) bool {
 	}
 	m.resumeAt(slot, g, "", p.Groups, p.Epoch != m.node.Epoch && m.store.Inbox.Alone(), false)
 	return true
-}
-
-func (s *Start) finishGuest(greet func(pos string)) {
-	t := s.tracker
-	complete := s.request.Last == "" || t.stored.resumeGuest(s.slot, s.conn, s.position)
-	start := t.stored.frames.position(s.slot, s.conn)
-	if complete {
-		greet(start)
-		return
-	}
-	if start == "" { // a position without a store replaces the client's, so that the gap does not repeat
-		start = string(wire.Pos{Epoch: t.node.Epoch}.Append(nil))
-	}
-	greet("") // the gap has the position
-	t.connectionGap(s.slot, s.conn, s.request.Last, start)
 }

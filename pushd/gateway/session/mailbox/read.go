@@ -1,4 +1,4 @@
-package position
+package mailbox
 
 import (
 	"slices"
@@ -6,6 +6,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
+	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
@@ -16,18 +17,18 @@ import (
 
 // backlog reads the store for the mailboxes that are behind.
 type backlog struct {
-	conns   *conn.Records
-	node    *conn.Core
-	store   *conn.Store
-	loop    *reactor.Loop
-	queues  *queue.Set
-	tracker *Tracker
-	out     *output.Writer
-	acks    *Acks
-	frames  *frames
-	shards  *shards
-	due     *dueReads
-	table   boxTable
+	conns  *conn.Records
+	node   *conn.Core
+	store  *conn.Store
+	loop   *reactor.Loop
+	queues *queue.Set
+	set    *Set
+	out    *output.Writer
+	acks   *Acks
+	frames *frames
+	shards *shards
+	due    *dueReads
+	table  boxTable
 
 	pending pendingReads
 	retries [store.ShardCount]retryQueue
@@ -71,7 +72,7 @@ func (r *backlog) step() {
 // read starts the reads that a connection needs, and reports whether it needs any.
 func (r *backlog) read(e conn.Entry) (asked bool) {
 	c := r.conns.Conn(e.Slot)
-	if c.Gen() != e.Gen || !c.Receiving() || r.tracker.resuming(e.Slot) {
+	if c.Gen() != e.Gen || !c.Receiving() || r.set.tracker.Resuming(e.Slot) {
 		return false
 	}
 	for b := range r.table.of(e.Slot) {
@@ -80,7 +81,7 @@ func (r *backlog) read(e conn.Entry) (asked bool) {
 			asked = true
 		}
 	}
-	r.tracker.releasePoll(e.Slot)
+	r.set.tracker.ReleasePoll(e.Slot)
 	return asked
 }
 
@@ -100,7 +101,7 @@ func (r *backlog) fetch(slot uint32, c *conn.Conn, b *mailbox) {
 		if !ok {
 			return
 		}
-		if limits, ok = r.tracker.joins.limits(slot, c, b); !ok {
+		if limits, ok = r.set.joins.limits(slot, c, b); !ok {
 			r.retryAfter(slot, b, r.loop.TickEvery())
 			return
 		}
@@ -117,17 +118,17 @@ func (r *backlog) fetch(slot uint32, c *conn.Conn, b *mailbox) {
 			if !canceled.Load() {
 				r.pending.end(slot)
 				r.fetched(h, user, got)
-				r.tracker.releasePoll(slot)
+				r.set.tracker.ReleasePoll(slot)
 			}
 		})
 	}
 	if user != toGroups {
 		q.To = nameOf(r.conns, slot, user)
 	} else {
-		q.All = r.tracker.groupsOf(c)
+		q.All = r.set.GroupNames(c)
 		q.Limited = limits
 		q.Users = slices.DeleteFunc(r.conns.Users(slot), func(u string) bool { return r.shards.shardOf(u) != b.shard })
-		q.Followers = r.tracker.follows.followers(slot)
+		q.Followers = r.set.follows.followers(slot)
 		if q.Floor {
 			q.To = store.GroupsOf(follower)
 		} else if i := slices.IndexFunc(q.Followers, func(u string) bool { return r.shards.shardOf(u) == b.shard }); i >= 0 {
@@ -190,7 +191,7 @@ func (r *backlog) fetched(h push.Handle, user uint64, got *store.Batch) {
 		}
 		r.offerAll(slot, c, b, got)
 		if b.user == toGroups {
-			r.tracker.joins.fetched(slot)
+			r.set.joins.fetched(slot)
 		}
 	}
 }
@@ -238,4 +239,24 @@ func (r *backlog) put(slot uint32, c *conn.Conn, b *mailbox, msg slab.Ref, seq u
 	if r.out.Offer(slot, c, msg, 0) == push.DropNone {
 		b.waiting++
 	}
+}
+
+// jump calls move, which reports whether it has moved mailboxes past messages that the store has lost or deleted.
+// The gap then leads from the old position to the new one. reason is that of protocol.Gap.
+func (r *backlog) jump(slot uint32, c *conn.Conn, reason string, move func() bool) {
+	before := r.frames.position(slot, c)
+	if move() {
+		if !c.Is(conn.FlagFresh) || reason != "" { // without a position, the gap is only a precaution
+			r.conns.CountGap(slot, c, "retention", 1)
+		}
+		r.set.tracker.SendGap(slot, c, protocol.Gap{Reason: reason, After: before, Pos: r.frames.position(slot, c)})
+	}
+}
+
+// reasonOf returns the reason for the gap before a batch.
+func reasonOf(got *store.Batch) string {
+	if got.Parked > 0 {
+		return "parked"
+	}
+	return ""
 }

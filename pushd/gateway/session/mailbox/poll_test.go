@@ -1,4 +1,4 @@
-package position_test
+package mailbox_test
 
 import (
 	"fmt"

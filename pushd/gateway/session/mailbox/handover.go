@@ -1,4 +1,4 @@
-package position
+package mailbox
 
 import (
 	"slices"
@@ -17,8 +17,8 @@ func (t *boxTable) appendState(dst []byte, slot uint32) []byte {
 	return dst
 }
 
-// handOver appends the mailboxes of a connection for the successor of an upgrade.
-func (m *Mailboxes) handOver(slot uint32, to []handover.Mail) []handover.Mail {
+// HandOver appends the mailboxes of a connection for the successor of an upgrade.
+func (m *Set) HandOver(slot uint32, to []handover.Mail) []handover.Mail {
 	t := &m.table
 	if t.first == nil {
 		return to
@@ -27,7 +27,7 @@ func (m *Mailboxes) handOver(slot uint32, to []handover.Mail) []handover.Mail {
 		b := &t.boxes[i]
 		one := handover.Mail{User: b.user, At: b.At, Sent: b.sent, Pos: b.pos, Known: b.Known, Unread: b.Behind(), Came: b.Came, Unbound: b.unbound, Acked: b.acked}
 		if b.user == toGroups {
-			one.Since = m.tracker.joins.handOver(slot, b)
+			one.Since = m.joins.handOver(slot, b)
 		}
 		for k := range b.marked {
 			one.Marks = append(one.Marks, handover.Mark{Seq: b.seqs[k], At: b.marks[k]})
@@ -37,14 +37,14 @@ func (m *Mailboxes) handOver(slot uint32, to []handover.Mail) []handover.Mail {
 	return to
 }
 
-// takeOver restores the mailboxes of a connection. Its queue must have been restored.
-func (m *Mailboxes) takeOver(slot uint32, c *conn.Conn, from []handover.Mail) {
+// TakeOver restores the mailboxes of a connection. Its queue must have been restored.
+func (m *Set) TakeOver(slot uint32, c *conn.Conn, from []handover.Mail) {
 	m.removeAll(slot)
 	if !m.table.exists() {
 		return
 	}
 	for _, one := range slices.Backward(from) {
-		b := m.allocate(slot, one.User) // serve calls track, when the table is complete
+		b := m.allocate(slot, one.User) // Serve calls track, when the table is complete
 		if b == nil {
 			return
 		}
@@ -76,7 +76,7 @@ func (m *Mailboxes) takeOver(slot uint32, c *conn.Conn, from []handover.Mail) {
 }
 
 // eachOpen calls f for the open connections from a slot on, spread over several loop iterations.
-func (m *Mailboxes) eachOpen(slot uint32, f func(uint32, *conn.Conn)) {
+func (m *Set) eachOpen(slot uint32, f func(uint32, *conn.Conn)) {
 	if !m.table.exists() {
 		return
 	}
@@ -91,11 +91,11 @@ func (m *Mailboxes) eachOpen(slot uint32, f func(uint32, *conn.Conn)) {
 }
 
 // StoreOpened starts to deliver stored messages to the connections that are older than the node's access to the store.
-func (m *Mailboxes) StoreOpened() { m.eachOpen(1, m.serve) }
+func (m *Set) StoreOpened() { m.eachOpen(1, m.Serve) }
 
-// serve starts to deliver to a connection that was taken over, or is older than the node's access to the store. Its
+// Serve starts to deliver to a connection that was taken over, or is older than the node's access to the store. Its
 // missing mailboxes start where the node began to read the store.
-func (m *Mailboxes) serve(slot uint32, c *conn.Conn) {
+func (m *Set) Serve(slot uint32, c *conn.Conn) {
 	if !m.table.exists() || c.State() != conn.StateOpen {
 		return
 	}
@@ -112,12 +112,12 @@ func (m *Mailboxes) serve(slot uint32, c *conn.Conn) {
 	if m.store.Inbox.Keeps() {
 		m.addMissing(slot, c)
 	}
-	if j := m.tracker.joins.pending[slot]; j != nil {
+	if j := m.joins.pending[slot]; j != nil {
 		m.conns.MarkDirty(slot)
 	}
 }
 
-func (m *Mailboxes) addMissing(slot uint32, c *conn.Conn) {
+func (m *Set) addMissing(slot uint32, c *conn.Conn) {
 	start := func(tag uint64) *mailbox {
 		if m.table.box(slot, tag) != nil {
 			return nil
@@ -125,10 +125,10 @@ func (m *Mailboxes) addMissing(slot uint32, c *conn.Conn) {
 		b := m.add(slot, tag)
 		if b != nil {
 			b.Came = store.CameFirst
-			b.pos = m.tracker.states[slot].number()
+			b.pos = m.tracker.Number(slot)
 			b.unbound = tag == toGroups
 			if b.since = store.CameFirst; b.unbound {
-				m.tracker.joins.of(slot).stale = true
+				m.joins.of(slot).stale = true
 			}
 		}
 		return b

@@ -1,4 +1,4 @@
-package position
+package mailbox
 
 import (
 	"slices"
@@ -13,16 +13,16 @@ import (
 // client disconnects before that, it gets the gap when it resumes, because its positions do not cover these groups.
 
 // Incomplete reports whether a connection may lack groups that its users follow.
-func (t *Tracker) Incomplete(slot uint32, c *conn.Conn) bool {
-	if !t.stored.table.exists() || c.Users == 0 {
+func (m *Set) Incomplete(slot uint32, c *conn.Conn) bool {
+	if !m.table.exists() || c.Users == 0 {
 		return false
 	}
-	return t.follows.awaited(slot) || !t.stored.table.has(slot) && t.store.Exists()
+	return m.follows.awaited(slot) || !m.table.has(slot) && m.store.Exists()
 }
 
 // await holds back a connection's stored group messages until the node knows which groups a user follows.
 func (f *follows) await(slot uint32, user string) {
-	m := f.stored
+	m := f.set
 	if !m.table.exists() || !m.table.has(slot) || f.store.Inbox.FollowsKnown(user) {
 		return
 	}
@@ -40,7 +40,7 @@ func (f *follows) await(slot uint32, user string) {
 
 // awaited reports whether a connection has yet to join the groups that its users follow.
 func (f *follows) awaited(slot uint32) bool {
-	b := f.stored.table.box(slot, toGroups)
+	b := f.set.table.box(slot, toGroups)
 	return b != nil && b.unbound
 }
 
@@ -52,12 +52,12 @@ func coversStore(p wire.Pos) bool {
 // complete ends the wait that await has begun.
 func (f *follows) complete(slot uint32, c *conn.Conn) {
 	for _, user := range f.followers(slot) {
-		f.tracker.Followed(slot, c, store.FollowChange{User: user, In: f.tracker.FollowedGroups(user)})
+		f.set.Followed(slot, c, store.FollowChange{User: user, In: f.set.FollowedGroups(user)})
 	}
 }
 
 // mayHaveMessages is false if the groups have had no ordinary message. Only a node without peers sees all messages.
 func (f *follows) mayHaveMessages(groups []string) bool {
-	alone := f.tracker.others == nil || f.store.Inbox.Alone()
+	alone := !f.set.tracker.HasPeers || f.store.Inbox.Alone()
 	return len(groups) > 0 && (!alone || slices.ContainsFunc(groups, f.node.Router.Logs.MayHaveHadMessage))
 }

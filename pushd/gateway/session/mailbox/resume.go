@@ -1,4 +1,4 @@
-package position
+package mailbox
 
 import (
 	"cmp"
@@ -8,23 +8,15 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
-// ownPosition returns the position that a client has sent, or "" if it is another user's.
-func ownPosition(last, user string) string {
-	if p, _ := wire.ParsePos(last); p.Foreign(wire.OwnerOf(store.Hash([]byte(user)))) {
-		return ""
-	}
-	return last
-}
-
-// resume continues after the position that a client has sent, if any. It works before the node
+// Resume continues after the position that a client has sent, if any. It works before the node
 // has reached the store: the mailboxes keep the position until then. It is false if stored
 // messages for the client's groups may be missing.
-func (m *Mailboxes) resume(slot uint32, c *conn.Conn, user, last string, groups, ack bool) bool {
+func (m *Set) Resume(slot uint32, c *conn.Conn, user, last string, groups, ack bool) bool {
 	p, _ := wire.ParsePos(last)
 	b := m.table.sole(slot, c)
 	if b == nil && m.table.exists() && coversStore(p) { // the position proves that there is a store
 		b = m.add(slot, store.Hash([]byte(user)))
-		m.tracker.follows.await(slot, user)
+		m.follows.await(slot, user)
 	}
 	if b == nil {
 		return true // nothing is stored
@@ -41,7 +33,7 @@ func (m *Mailboxes) resume(slot uint32, c *conn.Conn, user, last string, groups,
 	m.due.schedule(slot)
 	earlier := !wire.IsFrom(p.Epoch, m.node.Epoch) && m.store.Inbox.Alone()
 	m.resumeAt(slot, b, user, p.Stored, earlier, ack)
-	g, follows := m.table.box(slot, toGroups), len(m.tracker.follows.followers(slot)) > 0
+	g, follows := m.table.box(slot, toGroups), len(m.follows.followers(slot)) > 0
 	switch {
 	case g == nil:
 		return !groups && c.Groups == 0
@@ -65,7 +57,7 @@ func (m *Mailboxes) resume(slot uint32, c *conn.Conn, user, last string, groups,
 
 // resumeAt starts a mailbox at a part of the client's position; 0 is none. With ack, the position
 // also acknowledges the messages before it.
-func (m *Mailboxes) resumeAt(slot uint32, b *mailbox, user string, seq uint64, earlier, ack bool) {
+func (m *Set) resumeAt(slot uint32, b *mailbox, user string, seq uint64, earlier, ack bool) {
 	if seq == 0 {
 		return
 	}

@@ -1,4 +1,4 @@
-package position
+package mailbox
 
 import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
@@ -6,7 +6,7 @@ import (
 )
 
 // Refetch makes every mailbox read from the store again.
-func (m *Mailboxes) Refetch() {
+func (m *Set) Refetch() {
 	for slot := uint32(1); m.table.exists() && slot < m.conns.High(); slot++ {
 		if c := m.conns.Conn(slot); c.State() != conn.StateOpen || !m.table.has(slot) {
 			continue
@@ -20,7 +20,7 @@ func (m *Mailboxes) Refetch() {
 }
 
 // Rewind moves the connections that have passed a position back to it, because the store has lost the later messages.
-func (m *Mailboxes) Rewind(to uint64) {
+func (m *Set) Rewind(to uint64) {
 	m.eachOpen(1, func(slot uint32, c *conn.Conn) { m.backlog.rewindTo(slot, c, store.ShardOf(to), to) })
 }
 
@@ -49,7 +49,7 @@ func (r *backlog) rewind(slot uint32, shard store.Shard, end, lost uint64) (move
 		if b.shard == shard && b.Rewind(end, lost) {
 			b.forgetSent()
 			if b.user == toGroups {
-				r.tracker.joins.rewound(slot, b)
+				r.set.joins.rewound(slot, b)
 			}
 			moved = true
 		}

@@ -1,4 +1,4 @@
-package position
+package mailbox
 
 import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
@@ -132,4 +132,16 @@ func (fr *frames) Written(slot uint32, c *conn.Conn, n *queue.Node) {
 	if b.waiting == 0 && b.Behind() {
 		fr.due.schedule(slot)
 	}
+}
+
+// Position returns a connection's position after its last written frame, or "" if that has no part for the store.
+func (m *Set) Position(slot uint32, c *conn.Conn) string { return m.frames.position(slot, c) }
+
+// SetNumber sets the part of Position for the user's log. It returns false if the position has no part for the store.
+func (m *Set) SetNumber(slot uint32, c *conn.Conn, number uint32) bool {
+	b := m.table.sole(slot, c)
+	if b != nil {
+		b.pos = number
+	}
+	return b != nil
 }

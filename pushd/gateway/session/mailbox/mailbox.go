@@ -1,4 +1,4 @@
-package position
+package mailbox
 
 import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
@@ -15,10 +15,10 @@ type mailbox struct {
 	user          uint64      `handover:"via Mail"` // the hash of the name, or toGroups
 	sent          uint64      `handover:"via Mail"` // the position that frames report
 	acked         uint64      `handover:"via Mail"` // the highest position that the client has acknowledged on this connection
-	since         uint64      `handover:"via Mail"` // of groups: the position from which it may read them; see stored_join.go
+	since         uint64      `handover:"via Mail"` // of groups: the position from which it may read them; see join.go
 	marks         [4]uint64   `handover:"via Mail"` // positions that were written and not acknowledged
 	seqs          [4]uint32   `handover:"via Mail"` // the numbers of the frames that carried marks
-	pos           uint32      `handover:"via Mail"` // the number of the last ordinary message that was written; see Place
+	pos           uint32      `handover:"via Mail"` // the number of the last ordinary message that was written; see position.Place
 	next          uint32      `handover:"rebuilt"`  // the connection's next mailbox
 	waiting       uint16      `handover:"rebuilt"`  // messages in the queue
 	marked        uint8       `handover:"via Mail"` // entries in marks

@@ -1,4 +1,4 @@
-package position
+package mailbox
 
 import (
 	"cmp"
@@ -6,9 +6,11 @@ import (
 	"strings"
 	"time"
 
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/ticket"
+	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
@@ -41,21 +43,21 @@ type brought struct {
 	isNew   []string // the subscriptions that it has declared as new
 }
 
-func broughtBy(s *Start) *brought {
-	b := &brought{resumes: s.resume != nil && s.last != ""}
+func broughtBy(r *wire.Request, from *wire.Pos, assigned []string) *brought {
+	b := &brought{resumes: from != nil}
 	if !b.resumes {
 		return b
 	}
-	if s.position.Groups == 0 {
-		b.came = s.position.Came
+	if from.Groups == 0 {
+		b.came = from.Came
 	}
-	for _, text := range strings.SplitN(strings.Clone(s.position.Proof.Ticket()), ticketSeparator, ticketsMax) {
+	for _, text := range strings.SplitN(strings.Clone(from.Proof.Ticket()), ticketSeparator, ticketsMax) {
 		if t, ok := ticket.Parse(text); ok {
 			b.tickets = append(b.tickets, t)
 		}
 	}
-	for _, sub := range s.request.Subscriptions {
-		if s.request.LostOnly && sub.Position == "" && !slices.Contains(s.assigned, sub.Group) {
+	for _, sub := range r.Subscriptions {
+		if r.LostOnly && sub.Position == "" && !slices.Contains(assigned, sub.Group) {
 			b.isNew = append(b.isNew, strings.Clone(sub.Group))
 		}
 	}
@@ -84,7 +86,7 @@ func (ts *tickets) covered(slot uint32, c *conn.Conn) (groups []string) {
 // passed returns the latest revocation that a connection has passed on its way into a group. It checks the connection's
 // tokens afterwards, because a revocation is in the record some time before it closes the connection.
 func (ts *tickets) passed(slot uint32, c *conn.Conn, group string) (stamp int64) {
-	t := ts.tracker
+	t := ts.set
 	if !t.node.Router.Revocations.Any() {
 		return 0
 	}
@@ -114,7 +116,7 @@ func (ts *tickets) proofs(user string, b *mailbox, login *brought, groups []stri
 
 // check moves the starts of a login's groups back as far as its tickets allow.
 func (ts *tickets) check(slot uint32, c *conn.Conn, b *mailbox, j *joining) {
-	login, joined, t := j.brought, b.since, ts.tracker
+	login, joined, t := j.brought, b.since, ts.set
 	j.brought = nil
 	if !login.resumes || c.Users == 0 {
 		j.owed, j.stale = store.OwedIfMoved, true
@@ -153,32 +155,32 @@ func (ts *tickets) check(slot uint32, c *conn.Conn, b *mailbox, j *joining) {
 			j.setStart(group, store.Start{Since: joined})
 		}
 	}
-	j.stale = j.stale || !same || !t.issuesProofs() || ts.isOld(proofs[len(proofs)-1].Claim)
+	j.stale = j.stale || !same || !t.tracker.IssuesProofs() || ts.isOld(proofs[len(proofs)-1].Claim)
 }
 
 // isOld reports whether a ticket has used a quarter of its time. The rest is longer than the store keeps a message.
 func (ts *tickets) isOld(c ticket.Claim) bool {
-	return time.Until(c.Until) < ts.tracker.node.Router.Revocations.KeptFor()/4*3
+	return time.Until(c.Until) < ts.set.node.Router.Revocations.KeptFor()/4*3
 }
 
 // issue gives a connection the ticket for its present groups.
 func (ts *tickets) issue(slot uint32, c *conn.Conn, b *mailbox, j *joining) {
-	t, groups, keys := ts.tracker, ts.covered(slot, c), ts.reader(b).TicketKeys()
+	t, groups, keys := ts.set, ts.covered(slot, c), ts.reader(b).TicketKeys()
 	j.stale = false
-	if len(groups) > 0 && !t.issuesProofs() {
+	if len(groups) > 0 && !t.tracker.IssuesProofs() {
 		j.stale = !ts.record(slot, c, b, j, groups)
 	}
 	if !c.Is(conn.FlagResume) {
 		return
 	}
 	proof, text := t.out.Proof(slot), ""
-	if len(groups) > 0 && len(keys) > 0 && t.issuesProofs() {
+	if len(groups) > 0 && len(keys) > 0 && t.tracker.IssuesProofs() {
 		previous, _ := ts.newest(slot)
 		claim := ticket.Claim{Since: b.since, Until: time.Now().Add(t.node.Router.Revocations.KeptFor()), After: j.after}
 		for _, group := range groups {
 			claim.Since = max(claim.Since, j.starts[group].Since)
 			// A younger revocation may be about to take the connection out of the group, unless a join has passed it.
-			if stamp := ts.passed(slot, c, group); stamp <= max(previous.After, time.Now().Add(-skewMax).UnixMicro()) {
+			if stamp := ts.passed(slot, c, group); stamp <= max(previous.After, time.Now().Add(-revocation.SpreadMax).UnixMicro()) {
 				claim.After = max(claim.After, stamp)
 			}
 		}
@@ -194,27 +196,27 @@ func (ts *tickets) issue(slot uint32, c *conn.Conn, b *mailbox, j *joining) {
 }
 
 func (ts *tickets) newest(slot uint32) (ticket.Ticket, bool) {
-	text := ts.tracker.out.Proof(slot).Ticket()
+	text := ts.set.out.Proof(slot).Ticket()
 	return ticket.Parse(text[strings.LastIndex(text, ticketSeparator)+1:])
 }
 
 // record takes the place of a ticket while the client may meet a node of release 0.9.0, which reads admissions from the
 // store. It returns false if the store cannot take them now.
 func (ts *tickets) record(slot uint32, c *conn.Conn, b *mailbox, j *joining, groups []string) bool {
-	t := ts.tracker
+	t := ts.set
 	admission := store.Admission{Groups: groups, Since: j.latest(b), Returning: !c.Is(conn.FlagFresh)}
 	for _, group := range groups {
 		admission.After = append(admission.After, ts.passed(slot, c, group))
 	}
 	return !slices.ContainsFunc(t.conns.Users(slot), func(user string) bool {
 		admission.User = user
-		return t.stored.shards.shardOf(user) == b.shard && !ts.reader(b).Admit(admission)
+		return t.shards.shardOf(user) == b.shard && !ts.reader(b).Admit(admission)
 	})
 }
 
 // finish drops the earlier ticket of a connection that has passed all its starts, and has a ping bring the new one.
 func (ts *tickets) finish(slot uint32, c *conn.Conn, j *joining) {
-	t := ts.tracker
+	t := ts.set
 	if !c.Is(conn.FlagResume) {
 		return
 	}
@@ -223,24 +225,27 @@ func (ts *tickets) finish(slot uint32, c *conn.Conn, j *joining) {
 		j.issued = true
 	}
 	if j.issued {
-		t.owed[slot] = true
+		t.tracker.Owe(slot)
 	}
 	if delete(ts.tags, slot); j.tags != "" && c.Is(conn.FlagAllPositions) {
 		ts.tags[slot] = j.tags
 	}
 }
 
-// withTags completes the ticket in a position, once.
-func (ts *tickets) withTags(slot uint32, pos string) string {
-	defer delete(ts.tags, slot)
-	return strings.Replace(pos, "-", ts.tags[slot]+"-", 1)
+// OwesTags reports whether a client has yet to get the long form of its ticket.
+func (m *Set) OwesTags(slot uint32) bool { return m.joins.tickets.tags[slot] != "" }
+
+// WithTags returns a position with that long form, once.
+func (m *Set) WithTags(slot uint32, pos string) string {
+	defer delete(m.joins.tickets.tags, slot)
+	return strings.Replace(pos, "-", m.joins.tickets.tags[slot]+"-", 1)
 }
 
 // tick goes through the connections in rounds, and renews the tickets that are old or missing.
 func (ts *tickets) tick() {
-	t := ts.tracker
+	t := ts.set
 	elapsed := time.Duration(t.loop.Now() - ts.stepped)
-	if t.access.Verifier == nil || !t.stored.table.exists() || ts.next == 0 && elapsed < roundPause {
+	if t.access.Verifier == nil || !t.table.exists() || ts.next == 0 && elapsed < roundPause {
 		return
 	}
 	ts.stepped = t.loop.Now()

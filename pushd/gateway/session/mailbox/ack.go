@@ -1,4 +1,4 @@
-package position
+package mailbox
 
 import (
 	"errors"
@@ -128,7 +128,7 @@ func (a *Acks) acknowledge(slot uint32, b *mailbox) {
 
 // AckWithoutSession acknowledges a user's stored messages up to a position. It returns false, and does nothing, while
 // the node has not read the store that far.
-func (m *Mailboxes) AckWithoutSession(slot uint32, user string, p wire.Pos) (done bool) {
+func (m *Set) AckWithoutSession(slot uint32, user string, p wire.Pos) (done bool) {
 	newest := max(p.Stored, p.Groups)
 	shard := m.shards.shardOf(user)
 	if newest == 0 || !m.store.Exists() || store.ShardOf(newest) != shard {

@@ -1,4 +1,4 @@
-package position
+package mailbox
 
 import "github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 
@@ -49,7 +49,7 @@ func (s *shards) removeName(group bool, name string) {
 
 // register pauses a connection's output until the store knows of a user or group that the connection has just
 // gained. It reports whether that takes a wait.
-func (m *Mailboxes) register(slot uint32, name string, group bool) (waits bool) {
+func (m *Set) register(slot uint32, name string, group bool) (waits bool) {
 	if !m.table.exists() || !m.store.Inbox.Prepares() {
 		return false
 	}
@@ -57,7 +57,7 @@ func (m *Mailboxes) register(slot uint32, name string, group bool) (waits bool) 
 	registered := func() {
 		m.out.Unpause(h)
 		if c := m.conns.At(h); c != nil && !group && c.State() == conn.StateOpen {
-			m.tracker.Announce(slot, nil, m.tracker.groupsOf(c)) // the followed groups are among them now
+			m.tracker.Announce(slot, nil, m.GroupNames(c)) // the followed groups are among them now
 		}
 	}
 	var users, groups []string

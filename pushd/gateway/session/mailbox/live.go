@@ -1,4 +1,4 @@
-package position
+package mailbox
 
 import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
@@ -9,7 +9,7 @@ import (
 )
 
 // Arrived delivers a user's message that was just stored. The item has no message if the node lacked the memory.
-func (m *Mailboxes) Arrived(it *reactor.Item) {
+func (m *Set) Arrived(it *reactor.Item) {
 	seq := it.StoredSeq()
 	c := m.conns.At(it.H)
 	slot := it.H.Slot()
@@ -18,7 +18,7 @@ func (m *Mailboxes) Arrived(it *reactor.Item) {
 		return
 	}
 	if c.Protocol().LiveOnly {
-		m.tracker.offer(slot, c, it.Msg)
+		m.tracker.Offer(slot, c, it.Msg)
 		return
 	}
 	if it.Msg == 0 {
@@ -33,7 +33,7 @@ func (m *Mailboxes) Arrived(it *reactor.Item) {
 	user := m.node.Messages.Origin(it.Msg).User
 	b := m.table.box(slot, user)
 	if b == nil { // the client connected before there was a store
-		m.serve(slot, c)
+		m.Serve(slot, c)
 		b = m.table.box(slot, user)
 	}
 	if b == nil || b.shard != store.ShardOf(seq) { // after a move, Relayout has the message read
@@ -44,18 +44,18 @@ func (m *Mailboxes) Arrived(it *reactor.Item) {
 }
 
 // ToMember is Arrived for one member of a group. The caller keeps its reference.
-func (m *Mailboxes) ToMember(slot uint32, c *conn.Conn, msg slab.Ref, seq uint64, afterHole bool) {
+func (m *Set) ToMember(slot uint32, c *conn.Conn, msg slab.Ref, seq uint64, afterHole bool) {
 	b := m.table.box(slot, toGroups)
 	liveOnly := c.Protocol().LiveOnly
 	if b == nil && !liveOnly {
-		m.serve(slot, c)
+		m.Serve(slot, c)
 		b = m.table.box(slot, toGroups)
 	}
 	if liveOnly || b != nil && b.shard != store.ShardOf(seq) {
 		if msg != 0 {
 			m.node.Messages.Retain(msg, 1)
 		}
-		m.tracker.offer(slot, c, msg)
+		m.tracker.Offer(slot, c, msg)
 		return
 	}
 	switch {
@@ -76,8 +76,8 @@ func (m *Mailboxes) ToMember(slot uint32, c *conn.Conn, msg slab.Ref, seq uint64
 
 // take queues a new message. If the mailbox is behind or may have missed a message, or if the queue is full, the
 // message is read from the store later.
-func (m *Mailboxes) take(slot uint32, c *conn.Conn, b *mailbox, msg slab.Ref, seq uint64, afterHole bool) {
-	blocked := afterHole || m.tracker.resuming(slot) || !m.queues.Room(&c.Queue, int(m.node.Messages.Meta(msg).Len))
+func (m *Set) take(slot uint32, c *conn.Conn, b *mailbox, msg slab.Ref, seq uint64, afterHole bool) {
+	blocked := afterHole || m.tracker.Resuming(slot) || !m.queues.Room(&c.Queue, int(m.node.Messages.Meta(msg).Len))
 	switch b.Live(seq, blocked) {
 	case cursor.Deliver:
 		m.backlog.put(slot, c, b, msg, seq, false)
@@ -90,7 +90,7 @@ func (m *Mailboxes) take(slot uint32, c *conn.Conn, b *mailbox, msg slab.Ref, se
 }
 
 // release gives up a reference to a message, if there is one.
-func (m *Mailboxes) release(msg slab.Ref) {
+func (m *Set) release(msg slab.Ref) {
 	if msg != 0 {
 		m.queues.Bin().Release(msg)
 	}

@@ -1,4 +1,4 @@
-package position
+package mailbox
 
 import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
@@ -52,7 +52,7 @@ func (s *shards) shardFor(slot uint32, tag uint64) store.Shard {
 
 // Relayout applies the node's current layout. It does so in one turn, because a message from a name's new
 // shard would otherwise find a mailbox that does not read that shard yet.
-func (m *Mailboxes) Relayout() {
+func (m *Set) Relayout() {
 	old := m.shards.layout
 	tracked := m.shards.tracking
 	m.shards.layout = m.store.Layout()
@@ -84,7 +84,7 @@ func (m *Mailboxes) Relayout() {
 }
 
 // moveBoxes has the mailboxes of a connection read their new shards, which translate their positions.
-func (m *Mailboxes) moveBoxes(slot uint32, c *conn.Conn, groupMoved bool) {
+func (m *Set) moveBoxes(slot uint32, c *conn.Conn, groupMoved bool) {
 	unread := groupMoved || !m.table.has(slot) // some messages of the move's moment are not read again
 	for b := range m.table.of(slot) {
 		to := m.shards.shardFor(slot, b.user)
@@ -106,6 +106,6 @@ func (m *Mailboxes) moveBoxes(slot uint32, c *conn.Conn, groupMoved bool) {
 	}
 	m.due.schedule(slot)
 	if unread {
-		m.tracker.incomplete(slot, c)
+		m.tracker.Incomplete(slot, c)
 	}
 }

@@ -1,4 +1,4 @@
-package position
+package mailbox
 
 import (
 	"errors"
@@ -16,41 +16,35 @@ type follows struct {
 	conns     *conn.Records
 	node      *conn.Core
 	store     *conn.Store
-	tracker   *Tracker
-	stored    *Mailboxes
+	set       *Set
 	joinGroup JoinFunc
 }
 
 // FollowedGroups returns the groups that a user follows, as far as the node knows.
-func (t *Tracker) FollowedGroups(user string) []string {
-	if !t.stored.table.exists() {
+func (m *Set) FollowedGroups(user string) []string {
+	if !m.table.exists() {
 		return nil
 	}
-	return t.store.Inbox.Follows(user)
+	return m.store.Inbox.Follows(user)
 }
 
 // Followed joins an open connection to the groups in change.In, and sends a gap if it may have missed messages.
-func (t *Tracker) Followed(slot uint32, c *conn.Conn, change store.FollowChange) {
-	f := t.follows
+func (m *Set) Followed(slot uint32, c *conn.Conn, change store.FollowChange) {
+	f := m.follows
 	before := c.Groups
 	missed := change.AfterLogin || f.awaited(slot) && f.mayHaveMessages(change.In)
 	complete, err := f.join(slot, c, change.In)
 	if err != nil {
-		t.out.End(slot, output.Graceful, push.CloseMaxConns, err.Error())
+		m.out.End(slot, output.Graceful, push.CloseMaxConns, err.Error())
 		return
 	}
 	if missed && c.Groups != before || change.Late && !complete {
-		t.Announce(slot, nil, change.In) // the gap must wait until new messages to the groups reach this node
-		t.incomplete(slot, c)
+		m.tracker.Announce(slot, nil, change.In) // the gap must wait until new messages to the groups reach this node
+		m.tracker.Incomplete(slot, c)
 		for _, group := range change.In { // a client that loses this frame gets the gap when it resumes
-			t.node.Router.Logs.Groups.Of([]byte(group)).Doubt()
+			m.node.Router.Logs.Groups.Of([]byte(group)).Doubt()
 		}
 	}
-}
-
-func (f *follows) origin(c *conn.Conn, group string) router.Origin {
-	index, _ := f.node.Router.GroupLookup([]byte(group))
-	return f.tracker.groups.Origin(index, c.Groups)
 }
 
 // join adds a connection to followed groups. It returns false if their earlier stored messages will not be read,
@@ -73,20 +67,23 @@ func (f *follows) join(slot uint32, c *conn.Conn, groups []string) (complete boo
 	if before != 0 {
 		return false, nil
 	}
-	if b := f.stored.table.box(slot, toGroups); b != nil { // read from the user's acknowledgement
+	if b := f.set.table.box(slot, toGroups); b != nil { // read from the user's acknowledgement
 		b.Restart(b.Came)
 		*b = mailbox{Cursor: b.Cursor, user: toGroups, shard: b.shard, next: b.next, since: b.since}
-		f.stored.due.schedule(slot)
+		f.set.due.schedule(slot)
 	}
 	return true, nil
 }
 
 // followers returns the users of a connection who follow groups.
 func (f *follows) followers(slot uint32) []string {
-	return slices.DeleteFunc(f.conns.Users(slot), func(user string) bool { return len(f.tracker.FollowedGroups(user)) == 0 })
+	return slices.DeleteFunc(f.conns.Users(slot), func(user string) bool { return len(f.set.FollowedGroups(user)) == 0 })
 }
 
 // Follows reports whether a user of a connection follows a group.
-func (t *Tracker) Follows(slot uint32, group string) bool {
-	return slices.ContainsFunc(t.conns.Users(slot), func(user string) bool { return slices.Contains(t.FollowedGroups(user), group) })
+func (m *Set) Follows(slot uint32, group string) bool {
+	return slices.ContainsFunc(m.conns.Users(slot), func(user string) bool { return slices.Contains(m.FollowedGroups(user), group) })
 }
+
+// JoinFunc adds a connection to a group.
+type JoinFunc func(slot uint32, c *conn.Conn, group string, origin router.Origin) error

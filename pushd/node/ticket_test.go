@@ -1,0 +1,103 @@
+//go:build integration
+
+package node_test
+
+import (
+	"bytes"
+	"fmt"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/pushfleet/pushfleet/internal/api/storebackup"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
+)
+
+func numberedRooms(n int) (groups []string) {
+	for i := range n {
+		groups = append(groups, fmt.Sprint("room", i))
+	}
+	return groups
+}
+
+// storedAndGaps reads up to a new message to a group, and returns the data of the earlier messages, and "gap" for each gap.
+func storedAndGaps(t *testing.T, n *testnode.Node, c *reader, group string) (got []string) {
+	t.Helper()
+	storeToGroup(t, n, group, "end")
+	data := regexp.MustCompile(`"data":"([^"]*)"|"type":"(gap)"`)
+	for c.body.Scan() && !strings.Contains(c.body.Text(), `"data":"end"`) {
+		if m := data.FindStringSubmatch(c.body.Text()); m != nil {
+			got = append(got, m[1]+m[2])
+		}
+	}
+	return slices.Compact(got)
+}
+
+func TestTicketsDecideOnTheStoredMessagesOfAnAbsence(t *testing.T) {
+	t.Parallel()
+	type story struct {
+		before, after []string
+		query         string
+		meanwhile     func(n *testnode.Node)
+		edit          func(pos string) string
+		want          []string
+	}
+	f := func(name string, s story) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			n := startWithTokens(t, withInbox)
+			connect := func(last string, groups []string) *reader {
+				return read(t, n, "resume=1"+s.query+"&last="+last+"&token="+signed(claims{"sub": "ann", "groups": groups}), 0)
+			}
+			c := connect("", s.before)
+			if s.query != "" && len(s.before) > 4 {
+				for c.body.Scan() && !strings.Contains(c.body.Text(), `"type":"ping"`) { // it brings the tags
+				}
+			}
+			pos := c.pos()
+			c.leave(n)
+			if s.meanwhile != nil {
+				s.meanwhile(n)
+			}
+			storeToGroup(t, n, "room0", "old room")
+			storeToGroup(t, n, "new", "new room")
+			if s.edit != nil {
+				pos = s.edit(pos)
+			}
+			if got := storedAndGaps(t, n, connect(pos, s.after), "room0"); !slices.Equal(got, s.want) {
+				t.Errorf("from %s, the client gets %q, want %q", pos, got, s.want)
+			}
+		})
+	}
+	one, few, many := numberedRooms(1), numberedRooms(3), numberedRooms(200)
+	withNew := func(groups []string) []string { return append(slices.Clone(groups), "new") }
+	f("the same few groups", story{before: few, after: few, want: []string{"old room"}})
+	f("the same many groups", story{before: many, after: many, want: []string{"old room"}})
+	f("one more of a few", story{before: few, after: withNew(few), want: []string{"gap", "old room"}})
+	f("one more of many", story{before: many, after: withNew(many), want: []string{"gap"}})
+	f("one more of many, with tags", story{before: many, after: withNew(many), query: "&gpos=@", want: []string{"gap", "old room"}})
+	f("fewer of many, with tags", story{before: many, after: one, query: "&gpos=@", want: []string{"old room"}})
+	f("no ticket", story{before: one, after: one, want: []string{"gap"},
+		edit: func(pos string) string { return regexp.MustCompile(`_[^-]*`).ReplaceAllString(pos, "") }})
+	f("another device has joined", story{before: one, after: withNew(one), query: "&gpos=@", want: []string{"gap", "old room"},
+		meanwhile: func(n *testnode.Node) { resumeAs(t, n, "ann", "", "new").leave(n) }})
+	f("a removal that was lifted", story{before: one, after: one, query: "&gpos=@", want: []string{"gap", "old room"},
+		meanwhile: func(n *testnode.Node) {
+			changeMember(t, n, http.MethodDelete, "room0", "ann")
+			storeToGroup(t, n, "room0", "secret")
+			changeMember(t, n, http.MethodPut, "room0", "ann")
+		}})
+}
+
+func TestJoinsWriteNothing(t *testing.T) {
+	t.Parallel()
+	n := startWithTokens(t, withInbox)
+	c := resumeAs(t, n, "ann", "", numberedRooms(50)...)
+	c.leave(n)
+	_, counts, err := storebackup.Read(bytes.NewReader(backUp(t, n)), func(*storebackup.Header, *storebackup.Record) error { return nil })
+	if err != nil || counts.Acks != 0 {
+		t.Errorf("the store has %+v, %v", counts, err)
+	}
+}
