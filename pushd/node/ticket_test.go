@@ -11,6 +11,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/api/storebackup"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
@@ -99,5 +100,37 @@ func TestJoinsWriteNothing(t *testing.T) {
 	_, counts, err := storebackup.Read(bytes.NewReader(backUp(t, n)), func(*storebackup.Header, *storebackup.Record) error { return nil })
 	if err != nil || counts.Acks != 0 {
 		t.Errorf("the store has %+v, %v", counts, err)
+	}
+}
+
+func TestClientThatLosesItsFirstGroupGetsAGap(t *testing.T) {
+	t.Parallel()
+	n := startWithTokens(t, withInbox)
+	c := resumeAs(t, n, "ann", "", "room")
+	pos := c.pos()
+	c.leave(n)
+	storeToGroup(t, n, "room", "withheld")
+	changeMember(t, n, http.MethodDelete, "room", "ann")
+	read(t, n, "resume=1&last="+pos+"&token="+signed(claims{"sub": "ann"}), 0).next(`"type":"gap"`)
+}
+
+func TestClientThatIsAddedToItsFirstGroupGetsItsStoredMessages(t *testing.T) {
+	t.Parallel()
+	n := startWithTokens(t, withInbox)
+	connect := func(last string) *reader {
+		return read(t, n, "resume=1&gpos=@&last="+last+"&token="+signed(claims{"sub": "ann"}), 0)
+	}
+	c := connect("")
+	if _, err := n.API.Send(t.Context(), pushdapi.Send{User: "ann", Class: "stored", Data: []byte(`"direct"`)}); err != nil {
+		t.Fatal(err)
+	}
+	c.nextMessage("direct")
+	pos := c.pos()
+	c.leave(n)
+	storeToGroup(t, n, "room", "secret")
+	changeMember(t, n, http.MethodPut, "room", "ann")
+	storeToGroup(t, n, "room", "welcome")
+	if got := storedAndGaps(t, n, connect(pos), "room"); !slices.Equal(got, []string{"welcome"}) {
+		t.Errorf("from %s, the client gets %q", pos, got)
 	}
 }

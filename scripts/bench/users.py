@@ -13,12 +13,14 @@ and pushctl, or "centrifugo", which needs centrifugo and redis-server on the PAT
   scripts/bench/users.py --no-stored --rounds 3 bin /tmp/old centrifugo
   scripts/bench/users.py --users 300000 --traffic 33% --heartbeat 120 --steps upgrade,drain,kill
   scripts/bench/users.py --no-stored --users 30000 --steps redis centrifugo
+  scripts/bench/users.py --users 9000 --for 20s --steps release /tmp/old    upgrades that release to the one in bin
   scripts/bench/users.py --overload                         logins at ten times the rate that the nodes can serve
 """
 import argparse
 import json
 import os
 import re
+import shutil
 import signal
 import statistics
 import subprocess
@@ -39,7 +41,7 @@ from prepare import isolate
 
 NET, SOURCES = "10.77.0.", "10.78.0.0/16"
 OVERLOAD_CORES = 0.12  # of each node, so that the clients can offer ten times its peak
-STEPS = "upgrade", "drain", "stop", "kill", "storm", "cut", "redis"
+STEPS = "upgrade", "release", "drain", "stop", "kill", "storm", "cut", "redis"
 MIXED = ["--proto", "ws,sse=20%,poll=10%", "--asleep", "5%"]
 PROXY = NET + "254:8443"
 Figures = dict[str, float]
@@ -100,9 +102,9 @@ class Host:
         run(*self.enter, "ip", "-batch", "-", input=f"link set lo up\nlink set eth0 up\naddress add {self.address}/24 dev eth0\n"
             f"route add {SOURCES} via {NET}254\n")
 
-    def start(self, group: Group, *command: object) -> None:
+    def start(self, group: Group, *command: object) -> subprocess.Popen[bytes]:
         with (self.folder / "log").open("a") as log:
-            subprocess.Popen([*inside(group), *self.enter, *map(str, command)], stdout=log, stderr=log)
+            return subprocess.Popen([*inside(group), *self.enter, *map(str, command)], stdout=log, stderr=log)
 
 
 def start_proxy(options: argparse.Namespace, hosts: list[Host], folder: Path, cleanup: ExitStack) -> None:
@@ -133,19 +135,22 @@ def start_proxy(options: argparse.Namespace, hosts: list[Host], folder: Path, cl
 
 class Pushfleet:
     def __init__(self, options: argparse.Namespace, programs: Path, folder: Path, cleanup: ExitStack) -> None:
-        self.programs, self.hosts = programs, [Host(n, folder, cleanup) for n in (1, 2, 3)]
+        self.programs, self.hosts = folder / "programs", [Host(n, folder, cleanup) for n in (1, 2, 3)]
+        self.programs.mkdir()
+        self.install(programs)
         self.measured = [host.group for host in self.hosts]
         self.nginx = folder if options.proxy == "nginx" else None
         self.environment = dict(os.environ, HOME=str(folder), XDG_CONFIG_HOME=str(folder))
         self.bench: list[object] = [options.crowd, "bench", "users", "--test-fleet"]
         # After a failure, two nodes hold all users.
         self.flags = ["--unshare-files", "--loops", 1 + options.users // 2 // (descriptors() - 2000)] if options.users // 2 > descriptors() - 2000 else []
+        self.keepers: dict[str, subprocess.Popen[bytes]] = {}
         tokens: list[str] = []
         for host in self.hosts:
             setup = ["join", tokens.pop(0)] if tokens else ["init", "--auth-jwt-keys", folder / "public.pem"]
             output = run(*host.enter, programs / "pushctl", *setup, "--root", host.folder, "--name", host.name, "--address", host.address, env=self.environment)
             tokens += re.findall(r"pf1\.host\.\S+", output)
-            host.start(host.others, programs / "keeper", "--config", host.folder / "etc/keeper/keeper.toml")
+            self.start_keeper(host)
             self.start(host)
             wait(host.name, lambda name=host.name: name in self.pushctl("nodes"))  # type: ignore[misc]
         wait("three replicas", lambda: len(re.findall(r'"in_sync": ?true', self.pushctl("stats", "-o", "json"))) >= 3)
@@ -167,6 +172,23 @@ class Pushfleet:
 
     def start(self, host: Host) -> None:
         host.start(host.group, self.programs / "pushd", "--config", host.folder / "etc/pushd/pushd.toml", *self.flags)
+
+    def start_keeper(self, host: Host) -> None:
+        self.keepers[host.name] = host.start(host.others, self.programs / "keeper", "--config", host.folder / "etc/keeper/keeper.toml")
+
+    def install(self, programs: Path) -> None:
+        for name in "pushd", "keeper", "pushctl":
+            Path(shutil.copy(programs / name, self.programs / "new")).replace(self.programs / name)
+
+    def release(self) -> None:
+        """Follows docs/guides/upgrades.md."""
+        self.install(root / "bin")
+        for host in self.hosts:
+            self.keepers[host.name].terminate()
+            self.keepers[host.name].wait()
+            self.start_keeper(host)
+            time.sleep(5)
+        print(self.pushctl("upgrade", "--all", "--plan", "1,10%,all", "--soak", "15s"), file=sys.stderr)
 
     def upgrade(self) -> None:
         self.pushctl("upgrade", self.hosts[1].name)

@@ -3,6 +3,7 @@ package storebackup
 import (
 	"bytes"
 	"errors"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -45,7 +46,7 @@ func read(file []byte) (h Header, c Counts, all []Record, err error) {
 
 func TestRoundTrip(t *testing.T) {
 	h, c, all, err := read(write(t, sampleRecords))
-	if diff := cmp.Diff(sampleRecords, all); err != nil || diff != "" || h != sampleHeader || c != (Counts{2, 1, 1, 1}) {
+	if diff := cmp.Diff(sampleRecords, all); err != nil || diff != "" || !reflect.DeepEqual(h, sampleHeader) || c != (Counts{2, 1, 1, 1}) {
 		t.Errorf("%+v, %+v, %v\n%s", h, c, err, diff)
 	}
 }

@@ -48,13 +48,16 @@ func openSample(t *testing.T, release string, restoreFlags ...string) (opened, r
 	}
 	_, values, _ := strings.Cut(string(knobs), "\n") // after the comment
 	for _, n := range []*testprogram.Node{opened, restored} {
-		if out, _ := n.Ctl(bin, "knob", "export"); !strings.HasSuffix(out, values) {
+		if out, _ := n.Ctl(bin, "knob", "export"); !strings.HasSuffix(listsAsText.Replace(out), values) {
 			t.Errorf("knobs:\n%s\nwant\n%s", out, values)
 		}
 		expectOutput(n, "nothing to change", "knob", "import", filepath.Join(data, "knobs.toml"))
 	}
 	return opened, restored
 }
+
+// listsAsText writes the lists of an export as earlier releases did: as one string with commas.
+var listsAsText = strings.NewReplacer("[\n  \"", `"`, "\",\n  \"", ",", "\",\n]", `"`)
 
 func TestSampleOfRelease020(t *testing.T) {
 	t.Parallel()

@@ -85,6 +85,7 @@ type Fleet struct {
 
 	changing    sync.Mutex // held for a change of peers
 	changes     changes
+	listened    sync.Map // of recent.Name; see Listen
 	later       deferredCalls
 	offering    atomic.Int32 // rounds of offerIfDue that are under way
 	trustsUntil atomic.Int64 // see TrustsHeld

@@ -42,6 +42,15 @@ func (f *Fleet) Known(group bool, name []byte, known bool) {
 	}
 }
 
+// Listen subscribes to a user without a connection, for as long as the process runs.
+func (f *Fleet) Listen(user string) {
+	name := recent.Name{IsUser: true, Text: user}
+	f.listened.Store(name, true)
+	if f.active.Load() {
+		f.Changed(name)
+	}
+}
+
 // Changed is described at recent.Peers.
 func (f *Fleet) Changed(name recent.Name) {
 	f.changes.mu.Lock()
@@ -73,8 +82,9 @@ func (f *Fleet) applyChanges() {
 // updateSubscription asks for the messages of a name for as long as it has a receiver or a log.
 func (f *Fleet) updateSubscription(name recent.Name) {
 	update := f.core.Unsubscribe
+	_, listened := f.listened.Load(name)
 	switch log := f.router.Logs.Of(name).Status(); {
-	case log.Active || f.router.HasReceivers(name):
+	case log.Active || listened || f.router.HasReceivers(name):
 		update = f.core.Subscribe
 	case log.Exists:
 		update = f.core.Hold

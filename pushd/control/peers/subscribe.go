@@ -21,7 +21,7 @@ func (s Subscriber) Subscribe(ctx context.Context, user string, stored bool) boo
 	case stored && s.Store != nil:
 		waits = s.Store.Prepare([]string{user}, nil, func() { done <- true })
 	case !stored && s.Fleet != nil && s.Fleet.Any():
-		s.Fleet.Known(false, []byte(user), true)
+		s.Fleet.Listen(user)
 		waits = s.Fleet.Announce([]string{user}, nil, func(confirmed bool) { done <- confirmed })
 	default:
 		return false

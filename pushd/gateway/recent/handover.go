@@ -211,6 +211,8 @@ func (s *Shelf) restore(name string, saved *savedLog, in *slab.Incoming) (Log, e
 		l.base = saved.base
 	}
 	l.head = saved.head - Index(len(saved.entries))
+	l.mark(isUnseen, false)
+	l.baseChanged = saved.extra.changed
 	l.changed, l.evictedAt, l.leftAt, l.localAt = saved.extra.changed, saved.extra.evictedAt, saved.leftAt, saved.localAt
 	switch {
 	case saved.extra.state == active || l.is(isUsed):

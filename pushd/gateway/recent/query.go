@@ -28,8 +28,8 @@ type answer struct {
 	base    Position // before records
 	records [][]byte
 
-	changed             int64 // see record
-	touched, overflowed bool
+	changed, baseChanged int64 // see record
+	touched, overflowed  bool
 }
 
 // Fields of queries, answers and their messages.
@@ -52,6 +52,7 @@ const (
 	fieldChanged
 	fieldUntouched
 	fieldOverflowed
+	fieldBaseChanged
 )
 
 // userPrefix marks a user in a query. No group begins with it, so release 0.9.0 answers that it has no such log.
@@ -100,6 +101,7 @@ func (s *Set) Answer(encoded []byte, epoch string, bytesMax int64) []byte {
 		}
 		return e
 	}
+	l.show()
 	l.dropExpired()
 	found := 0
 	for _, want := range q.wants {
@@ -119,6 +121,9 @@ func (s *Set) Answer(encoded []byte, epoch string, bytesMax int64) []byte {
 		if bytesMax -= l.cost(l.entryAt(from).msg); bytesMax < 0 {
 			break
 		}
+	}
+	if from == l.first() {
+		e.Uint(fieldBaseChanged, uint64(max(1, l.baseChanged)))
 	}
 	e.Uint(fieldBase, uint64(l.positionAt(from)))
 	for _, entry := range l.entries()[from-l.first():] {
@@ -170,6 +175,8 @@ func decodeAnswer(b []byte) *answer {
 			a.count = int(uint32(r.Uint))
 		case fieldBase:
 			a.base = Position(r.Uint)
+		case fieldBaseChanged:
+			a.baseChanged = int64(r.Uint)
 		case fieldChanged:
 			a.changed = int64(r.Uint)
 		case fieldUntouched:

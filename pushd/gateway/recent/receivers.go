@@ -18,6 +18,7 @@ func (log Log) Enter(older bool) {
 	}
 	l.mark(isUsed, true)
 	l.mark(hasOlder, older)
+	l.mark(hasSeveral, false)
 	l.mark(isSpoiled, false)
 	l.leftAt = l.set.Clock()
 	l.noteChange()
@@ -28,6 +29,15 @@ func (log Log) Enter(older bool) {
 		l.turn = l.set.NextTurn() // nobody has watched the group meanwhile
 		l.setState(active)
 		l.offer()
+	}
+}
+
+// EnterFurther notes that a user has a further connection.
+func (log Log) EnterFurther() {
+	if log.Exists() {
+		l := log.lock()
+		defer l.unlock()
+		l.mark(hasSeveral, true)
 	}
 }
 

@@ -8,7 +8,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
 
-// record is a log without its entries. It has 104 bytes and no pointers.
+// record is a log without its entries. It has 112 bytes and no pointers.
 type record struct {
 	base Position // before the first entry
 	head Index    // of the last message
@@ -18,6 +18,8 @@ type record struct {
 	// changed is when a group last had a message, or may have had one, in µs since 1970. For a user it is when the
 	// positions began. See unchanged.go.
 	changed int64
+	// baseChanged is changed without the entries, or later.
+	baseChanged int64
 	// basePublished is slab.Meta.Published of the message that leads to base, or 0 if that is not known.
 	basePublished int64
 	heldFor       uint64 // a bit for each node whose standby this is
@@ -55,6 +57,7 @@ type flags uint16
 const (
 	isUsed     flags = 1 << iota // the log has a receiver
 	hasOlder                     // some receivers are older than leftAt says
+	hasSeveral                   // the user has had more than one connection since leftAt
 	isShared                     // the user may have a further client that is away
 	isAwaited                    // a node has failed or stopped, and its clients may come here
 	isTouched                    // the log has had a message or a loss
@@ -63,6 +66,7 @@ const (
 	hasCopies                    // some entries may be repeated; see entry.repeats
 	beganAlone                   // no other node has been asked for its positions
 	isAdopted                    // the positions are from another log
+	isUnseen                     // of a user: neither a client nor another node has its positions yet
 	hasDropped                   // see Log.NoteDrops
 )
 
@@ -213,7 +217,7 @@ func (l locked) pushOlder(older []entry, base Position) {
 
 func (l locked) dropOldest() {
 	e := l.entries()[0]
-	l.base, l.basePublished = e.pos, l.set.Messages.Meta(e.msg).Published
+	l.base, l.basePublished, l.baseChanged = e.pos, l.set.Messages.Meta(e.msg).Published, l.changed
 	l.account(-l.cost(e.msg))
 	l.set.Messages.Release(e.msg)
 	l.from++

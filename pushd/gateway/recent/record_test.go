@@ -9,7 +9,7 @@ import (
 )
 
 func TestLogNeedsNoHeap(t *testing.T) {
-	if record, entry := unsafe.Sizeof(record{}), entrySize; record != 104 || entry != 24 {
+	if record, entry := unsafe.Sizeof(record{}), entrySize; record != 112 || entry != 24 {
 		t.Errorf("a record has %d bytes, and an entry %d", record, entry)
 	}
 	forBothKinds(t, 1, func(t *testing.T, w *world) {

@@ -45,3 +45,26 @@ func TestAdoptionThatLosesAMessageIsNoticed(t *testing.T) {
 		}
 	})
 }
+
+func TestOnlyConnectionThatWaitsForItsMessagesNeedsNoRepeat(t *testing.T) {
+	for _, alone := range []bool{true, false} {
+		forBothKinds(t, 2, func(t *testing.T, w *world) {
+			other, g := w.gateways[0], w.gateways[1]
+			start, log := other.start(), g.Open("room")
+			if !log.Status().Name.IsUser {
+				return
+			}
+			if !alone {
+				log.EnterFurther()
+			}
+			w.now += 10_000_000
+			other.add(1)
+			w.now += 100
+			g.resume(start)
+			if added, _ := g.add(1); added.Repeat != alone {
+				t.Errorf("alone: %v, but the repeat has the result %+v", alone, added)
+			}
+			w.settle()
+		})
+	}
+}

@@ -58,9 +58,10 @@ type search struct {
 }
 
 type request struct {
-	want  *Position
-	older bool   // see SearchOlder
-	done  func() // may be nil
+	want    *Position
+	older   bool   // see SearchOlder
+	done    func() // may be nil
+	entered uint32 // record.leftAt at the time of the request
 }
 
 // round is a search for the requests that were waiting when it began.
@@ -116,6 +117,7 @@ func (log Log) searchNow(q request) {
 
 // enqueue adds a request. It returns the log's search if that is new, and the caller must then have it run.
 func (log Log) enqueue(l locked, q request) *search {
+	q.entered = l.leftAt
 	if s := l.search(); s != nil {
 		s.waiting = append(s.waiting, q)
 		return nil
@@ -333,7 +335,8 @@ func (s *search) adopt(l locked, r *round, a *answer) {
 	whole := l.first() == s.cut // else the log has overflowed since the cut
 	switch {
 	case l.ofUsers:
-		l.changed, l.former, r.formerAge = a.changed, by, l.age(s.began)
+		l.show()
+		l.changed, l.former, r.formerAge = min(l.changed, a.changed), by, l.age(s.began)
 		if l.agreed || l.version > 0 {
 			r.formerAge = math.MaxInt64
 		}
@@ -341,6 +344,10 @@ func (s *search) adopt(l locked, r *round, a *answer) {
 		l.changed = min(l.changed, a.changed)
 	case l.head == s.cut:
 		l.changed = a.changed
+	}
+	l.baseChanged = a.changed
+	if !whole {
+		l.baseChanged = l.changed
 	}
 	if l.evictedAt = 0; a.overflowed || !whole {
 		l.evictedAt = max(1, l.set.Clock())
@@ -354,6 +361,9 @@ func (s *search) adopt(l locked, r *round, a *answer) {
 	l.basePublished = 0
 	if l.shift(by) && whole {
 		l.prepend(r, older, base)
+		if a.baseChanged != 0 && l.base == a.base {
+			l.baseChanged = a.baseChanged
+		}
 	} else {
 		l.release(older)
 	}
@@ -380,6 +390,7 @@ func (l locked) release(entries []entry) {
 
 // reportCopied lets the log and its node recognize the repeats of copied messages, and releases the entries. A receiver
 // may have lost a message to a failure, and need its repeat, if it is older than the message and than the link.
+// That does not hold for a user's only connection while it waits for these very messages.
 func (log Log) reportCopied(name Name, r *round, steady time.Duration) {
 	copied := r.copied
 	if len(copied) == 0 {
@@ -389,7 +400,8 @@ func (log Log) reportCopied(name Name, r *round, steady time.Duration) {
 	for _, e := range copied {
 		l := log.lock()
 		safe := max(l.age(e.at)-roundingMax, steady)
-		newer := r.formerAge < safe && (!l.is(isUsed) || !l.is(hasOlder) && l.age(l.leftAt) < safe)
+		waits := !l.is(hasSeveral) && slices.ContainsFunc(r.requests, func(q request) bool { return q.want != nil && q.entered == l.leftAt })
+		newer := r.formerAge < safe && (!l.is(isUsed) || !l.is(hasOlder) && (waits || l.age(l.leftAt) < safe))
 		l.unlock()
 		if name.IsUser && newer || !name.IsUser && set.GroupIsNewer(name.Text, safe) {
 			needless[e.msg] = true

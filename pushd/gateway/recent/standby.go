@@ -12,7 +12,7 @@ func (h Holder) bit() uint64 { return 1 << (h % 64) }
 
 // offer tells the standby the position of an active log, which it may not have.
 func (l locked) offer() {
-	if peers := l.set.peers.Load(); peers != nil && l.state == active && l.agreed && l.set.inFleet.Load() {
+	if peers := l.set.peers.Load(); peers != nil && l.state == active && l.agreed && !l.is(isUnseen) && l.set.inFleet.Load() {
 		(*peers).Offer(l.name(), l.position())
 	}
 }

@@ -39,12 +39,32 @@ func (l locked) begin(afterLoss bool) {
 	switch {
 	case l.ofUsers:
 		l.changed = l.set.birth()
+		l.mark(isUnseen, !afterLoss && l.set.inFleet.Load())
 	case afterLoss:
 		l.changed = l.set.changeAt(0)
 	case l.set.inFleet.Load():
 		l.changed = time.Now().Add(-birthSlack).UnixMicro()
 	default:
 		l.changed = l.set.unlogged.Load()
+	}
+	l.baseChanged = l.changed
+}
+
+// Show must be called before a client gets a position in a user's log. A login can wait for seconds, and the positions
+// begin only when it ends.
+func (log Log) Show() {
+	if log.Exists() {
+		l := log.lock()
+		defer l.unlock()
+		l.show()
+	}
+}
+
+func (l locked) show() {
+	if l.is(isUnseen) {
+		l.changed = l.set.birth()
+		l.mark(isUnseen, false)
+		l.offer()
 	}
 }
 
@@ -54,23 +74,29 @@ func (log Log) Doubt() {
 		l := log.lock()
 		defer l.unlock()
 		l.changed = l.set.changeAt(0)
+		l.baseChanged = l.changed
 		l.mark(isTouched, true)
 	}
 }
 
-func (log Log) changedAt() (at int64, known bool) {
+// changedUpTo returns record.changed, without the messages after an index if it can tell.
+func (log Log) changedUpTo(at Index) (_ int64, known bool) {
 	if !log.Exists() {
 		return 0, false
 	}
 	l := log.lock()
 	defer l.unlock()
+	if at == l.first() {
+		return min(l.changed, l.baseChanged), l.agreed
+	}
 	return l.changed, l.agreed
 }
 
-// UnchangedFor reports whether a group's log shows that the group has had no message since a user's positions began.
-func (log Log) UnchangedFor(user Log) bool {
-	changed, known := log.changedAt()
-	born, placed := user.changedAt()
+// UnchangedFor reports whether a group's log shows that the group has had no message since a user's positions began. The
+// subscriber gets the messages after the place, which may be zero.
+func (log Log) UnchangedFor(user Log, place Place) bool {
+	changed, known := log.changedUpTo(place.At)
+	born, placed := user.changedUpTo(0)
 	return known && placed && changed <= born
 }
 

@@ -61,6 +61,9 @@ func (r *Router) login(user string, h push.Handle, head Link, resume *Resume, ad
 	case r.Revocations.BarredFor(user) > 0: // looked at under the lock: who bars a user sees either this or the connection
 		return head, revocation.ErrBarred
 	}
+	if u != 0 {
+		s.logOf(u).EnterFurther()
+	}
 	head, u, err := s.login(tag, u, name, h, head)
 	if err == nil && resume != nil {
 		s.openLog(u, user, resume)

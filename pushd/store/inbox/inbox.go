@@ -8,7 +8,7 @@
 //	cleaner      deleting the messages beyond inbox.messages_max
 //	readcopy     a copy of the messages that is keyed by user and group
 //	acks         how far each user has acknowledged
-//	admissions   since when each user has been in each group
+//	admissions   since when a back end has added each user to each group
 //	msglog       appending messages, and reading them as they are stored
 //	digest       which users and groups the deleted messages were for
 //	provision    creating the streams, and their retention limits

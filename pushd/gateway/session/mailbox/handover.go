@@ -56,10 +56,8 @@ func (m *Set) TakeOver(slot uint32, c *conn.Conn, from []handover.Mail) {
 		b.Came = one.Came
 		b.unbound = one.Unbound
 		b.acked = one.Acked
-		b.Unread = b.Unread || store.ShardOf(b.At) != b.shard          // the connection's first user has logged out
-		if b.since = one.Since; b.since == 0 && b.Known && !b.Unread { // release 0.9.0 has the starts in the store
-			b.since = b.At
-		}
+		b.Unread = b.Unread || store.ShardOf(b.At) != b.shard // the connection's first user has logged out
+		b.since = one.Since                                   // 0 from release 0.9.0, which has the starts in the store
 		for _, k := range one.Marks[:min(len(one.Marks), len(b.marks))] {
 			b.marks[b.marked] = k.At
 			b.seqs[b.marked] = k.Seq
@@ -112,7 +110,7 @@ func (m *Set) Serve(slot uint32, c *conn.Conn) {
 	if m.store.Inbox.Keeps() {
 		m.addMissing(slot, c)
 	}
-	if j := m.joins.pending[slot]; j != nil {
+	if m.joins.inherit(slot, c); m.joins.pending[slot] != nil {
 		m.conns.MarkDirty(slot)
 	}
 }

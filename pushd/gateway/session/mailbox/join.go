@@ -181,8 +181,6 @@ func (m *Set) Admitted(slot uint32, c *conn.Conn, group string, origin router.Or
 		j.setStart(group, store.Start{Since: js.now(b), Owed: store.OwedIfMoved})
 	default:
 		j.setStart(group, store.Start{Since: js.now(b), Owed: store.OwedNothing})
-		b.Unread = true // the read brings the position up to this start
-		m.due.schedule(slot)
 	}
 }
 
@@ -213,17 +211,22 @@ func (js *joins) update(slot uint32, c *conn.Conn) {
 	if j.stale {
 		js.tickets.issue(slot, c, b, j)
 	}
-	if since := j.latest(b); !j.stale && b.CaughtUp() && b.waiting == 0 {
-		b.since = since
+	switch {
+	case !b.CaughtUp() && !b.Behind(): // a read brings the position up to the starts
+		b.Unread = true
+		js.set.due.schedule(slot)
+	case b.CaughtUp() && b.waiting == 0 && !j.stale:
+		b.since = j.latest(b)
 		js.tickets.finish(slot, c, j)
 		delete(js.pending, slot)
 	}
 }
 
-// fetched follows a read. That has reported all messages before the starts, so the next read need not.
-func (js *joins) fetched(slot uint32) {
+// fetched follows a read. Unless the store has put it off, it has reported all messages before the starts, so the next
+// read need not.
+func (js *joins) fetched(slot uint32, got *store.Batch) {
 	j := js.pending[slot]
-	if j == nil {
+	if j == nil || got.More && !got.Missed && len(got.Messages) == 0 {
 		return
 	}
 	j.owed = store.OwedNothing
@@ -239,6 +242,13 @@ func (js *joins) rewound(slot uint32, b *mailbox) {
 	b.since, j.stale = min(b.since, last), true
 	for group, start := range j.starts {
 		j.starts[group] = store.Start{Since: min(start.Since, last), Owed: start.Owed}
+	}
+}
+
+// inherit lets a connection that was taken over before it had passed its starts rely on its tickets, as a login does.
+func (js *joins) inherit(slot uint32, c *conn.Conn) {
+	if b := js.box(slot); b != nil && b.At < b.since && c.Is(conn.FlagResume) && js.pending[slot] == nil {
+		js.of(slot).brought = &brought{resumes: true, tickets: ticketsOf(js.set.out.Proof(slot))}
 	}
 }
 

@@ -6,7 +6,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
-	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
@@ -191,7 +190,7 @@ func (r *backlog) fetched(h push.Handle, user uint64, got *store.Batch) {
 		}
 		r.offerAll(slot, c, b, got)
 		if b.user == toGroups {
-			r.set.joins.fetched(slot)
+			r.set.joins.fetched(slot, got)
 		}
 	}
 }
@@ -249,7 +248,7 @@ func (r *backlog) jump(slot uint32, c *conn.Conn, reason string, move func() boo
 		if !c.Is(conn.FlagFresh) || reason != "" { // without a position, the gap is only a precaution
 			r.conns.CountGap(slot, c, "retention", 1)
 		}
-		r.set.tracker.SendGap(slot, c, protocol.Gap{Reason: reason, After: before, Pos: r.frames.position(slot, c)})
+		r.set.tracker.Jumped(slot, c, reason, before)
 	}
 }
 

@@ -40,7 +40,8 @@ func (m *Set) Resume(slot uint32, c *conn.Conn, user, last string, groups, ack b
 	case p.Groups > 0:
 		m.resumeAt(slot, g, user, p.Groups, earlier, ack)
 		return true
-	case follows && p.Stored > 0 && p.Came == 0: // the client was in no group, so the follows began after its position
+	case (follows || len(m.node.Router.Revocations.Groups(user)) > 0) && p.Stored > 0 && p.Came == 0:
+		// The client was in no group, so the follows and additions began after its position.
 		m.resumeAt(slot, g, user, p.Stored, earlier, false)
 		return true
 	case follows || p.Came > store.CameFirst:

@@ -12,7 +12,6 @@ import (
 	"unsafe"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/cursor"
-	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/queue"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
 	"github.com/pushfleet/pushfleet/pushd/gateway/router"
@@ -35,8 +34,8 @@ type Tracker struct {
 	ReleasePoll func(slot uint32)
 	// Offer queues a message that no source can replay.
 	Offer func(slot uint32, c *conn.Conn, msg slab.Ref)
-	// SendGap sends a gap, and Incomplete sends one that leaves the position as it is.
-	SendGap    func(slot uint32, c *conn.Conn, gap protocol.Event)
+	// Jumped sends the gap from a position to the present one, and Incomplete a gap that leaves the position as it is.
+	Jumped     func(slot uint32, c *conn.Conn, reason, before string)
 	Incomplete func(slot uint32, c *conn.Conn)
 	// Announce pauses a connection's output until the other nodes route these names to this node.
 	Announce func(slot uint32, users, groups []string)

@@ -51,17 +51,22 @@ func broughtBy(r *wire.Request, from *wire.Pos, assigned []string) *brought {
 	if from.Groups == 0 {
 		b.came = from.Came
 	}
-	for _, text := range strings.SplitN(strings.Clone(from.Proof.Ticket()), ticketSeparator, ticketsMax) {
-		if t, ok := ticket.Parse(text); ok {
-			b.tickets = append(b.tickets, t)
-		}
-	}
+	b.tickets = ticketsOf(from.Proof)
 	for _, sub := range r.Subscriptions {
 		if r.LostOnly && sub.Position == "" && !slices.Contains(assigned, sub.Group) {
 			b.isNew = append(b.isNew, strings.Clone(sub.Group))
 		}
 	}
 	return b
+}
+
+func ticketsOf(proof wire.Proof) (all []ticket.Ticket) {
+	for _, text := range strings.SplitN(strings.Clone(proof.Ticket()), ticketSeparator, ticketsMax) {
+		if t, ok := ticket.Parse(text); ok {
+			all = append(all, t)
+		}
+	}
+	return all
 }
 
 // short returns the tickets as every position carries them.
@@ -129,12 +134,6 @@ func (ts *tickets) check(slot uint32, c *conn.Conn, b *mailbox, j *joining) {
 		if b.since = proofs[0].Since; b.since <= login.came {
 			j.owed = store.OwedIfMoved
 		}
-	}
-	if len(proofs) < len(login.tickets) && c.Is(conn.FlagResume) { // its positions carry only what is genuine
-		kept := brought{tickets: slices.DeleteFunc(slices.Clone(login.tickets), func(each ticket.Ticket) bool {
-			return !slices.ContainsFunc(proofs, func(p ticket.Proof) bool { return p.Claim == each.Claim })
-		})}
-		t.out.SetProof(slot, t.out.Proof(slot).WithTicket(kept.short()))
 	}
 	same := len(proofs) > 0 && len(proofs) == len(login.tickets) && proofs[len(proofs)-1].Len() == len(groups)
 	for group, origin := range ts.limited(slot, c) {

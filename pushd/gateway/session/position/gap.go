@@ -30,7 +30,7 @@ func (t *Tracker) incomplete(slot uint32, c *conn.Conn) {
 // gap. A client without a position is spared only if the log shows that there was nothing to miss.
 func (g *Subscriptions) hasMissed(r, user *subscription) bool {
 	isMember := r.reason == "replay"
-	return isMember && !(r.uncovered && user.placed && r.log.UnchangedFor(user.log))
+	return isMember && !(r.uncovered && user.placed && r.log.UnchangedFor(user.log, r.place))
 }
 
 // countReturn measures the service of a client that resumes. Its gap counts if it has lost messages against the
@@ -72,6 +72,11 @@ func (t *Tracker) connectionGap(slot uint32, c *conn.Conn, after, pos string) {
 	if c.Protocol().Polled { // other transports get the last values when they join
 		c.Set(conn.FlagMissed)
 	}
+}
+
+// jumped reports stored messages that the store has lost or deleted, or withholds.
+func (t *Tracker) jumped(slot uint32, c *conn.Conn, reason, before string) {
+	t.sendGap(slot, c, protocol.Gap{Reason: reason, After: before, Pos: t.stored.Position(slot, c)})
 }
 
 // staleList notifies a poll that it may have missed join and leave frames of a group, but no message. The poll

@@ -82,7 +82,11 @@ func (g *Subscriptions) start(slot uint32, c *conn.Conn, r *subscription, positi
 	case group == recent.Broadcasts:
 		r.log, r.reason = g.openBroadcasts(), "replay"
 	case g.tracker.groups.Origin(r.group, c.Groups) != 0:
+		isNew := !g.node.Router.LogOf(r.group).Exists()
 		r.log, r.reason = g.node.Router.Logs.Groups.Open(group, true), "replay"
+		if isNew && r.uncovered && g.node.Router.Logs.InFleet() { // until another node knows better
+			r.log.Doubt()
+		}
 		r.absence = g.absence(slot, c, group)
 	}
 	if want, ok := recent.ParsePosition(position); ok { // a damaged one gives a gap
@@ -101,8 +105,6 @@ func (g *Subscriptions) start(slot uint32, c *conn.Conn, r *subscription, positi
 	r.place = r.log.Now(g.loop.Index)
 	if _, now, agreed := r.log.Start(r.place.At); agreed && !r.resumes {
 		g.notePosition(slot, c, r, now)
-	} else if !agreed && r.uncovered { // until another node knows better
-		r.log.Doubt()
 	}
 	if !r.bySum {
 		g.locate(slot, r)

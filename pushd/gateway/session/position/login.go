@@ -52,7 +52,12 @@ func (t *Tracker) beginLogin(slot uint32, c *conn.Conn, l *login, valid string) 
 		l.helloTo = t.out.ControlLen(slot)
 	}
 	if !t.searching(slot) {
-		t.conclude(slot, c, l, greet)
+		t.conclude(slot, c, l, func(pos string) {
+			if pos == "" && !l.fromHere && t.others != nil { // like the hello of a login that has to search
+				pos = valid
+			}
+			greet(pos)
+		})
 		return
 	}
 	if l.last == "" {

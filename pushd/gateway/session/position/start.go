@@ -168,7 +168,7 @@ func (s *Start) subscribeUser() {
 func (s *Start) subscribeRest() {
 	g := s.tracker.logs
 	if output.MayHaveSum(s.conn) && !g.hasSum(s.slot, s.conn) && !s.conn.Is(conn.FlagCheckUser) &&
-		g.loginResumes() && (s.incomplete || !g.broadcasts.UnchangedFor(s.resume.Log)) { // or the gap would repeat
+		g.loginResumes() && (s.incomplete || !g.broadcasts.UnchangedFor(s.resume.Log, recent.Place{})) { // or the gap would repeat
 		g.setSumState(s.slot, sumState{unknownPosition})
 	}
 	g.Assigned(s.slot, s.conn, recent.Broadcasts)

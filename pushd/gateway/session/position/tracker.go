@@ -60,7 +60,7 @@ func New(r *conn.Records, messages *conn.Store, access *conn.Access, fleet conn.
 		pollWaits: map[uint32]pollWait{},
 	}
 	stored, err := mailbox.New(r, messages, access, out, groups, record, mailbox.Tracker{
-		Resuming: t.resuming, ReleasePoll: t.releasePoll, Offer: t.offer, SendGap: t.sendGap, Incomplete: t.incomplete, Announce: t.Announce,
+		Resuming: t.resuming, ReleasePoll: t.releasePoll, Offer: t.offer, Jumped: t.jumped, Incomplete: t.incomplete, Announce: t.Announce,
 		IssuesProofs: t.issuesProofs, HasPeers: fleet.Others != nil,
 		Number: func(slot uint32) uint32 { return t.states[slot].number() },
 		Owe:    func(slot uint32) { t.owed[slot] = true },
@@ -139,8 +139,14 @@ func (t *Tracker) Announce(slot uint32, users, groups []string) {
 		return
 	}
 	h := t.conns.Handle(slot)
+	show := func() {
+		if c := t.conns.At(h); c != nil && len(users) > 0 && c.Is(conn.FlagResume) {
+			t.userLog(slot, c).Show()
+		}
+	}
 	waits := t.others.Announce(users, groups, func(confirmed bool) {
 		t.loop.Call(func() {
+			show()
 			t.out.Unpause(h)
 			if !confirmed {
 				t.Lost(h)
@@ -149,6 +155,8 @@ func (t *Tracker) Announce(slot uint32, users, groups []string) {
 	})
 	if waits {
 		t.out.Pause(h)
+	} else {
+		show()
 	}
 }
 
