@@ -247,6 +247,9 @@ func (js *joins) rewound(slot uint32, b *mailbox) {
 
 // inherit lets a connection that was taken over before it had passed its starts rely on its tickets, as a login does.
 func (js *joins) inherit(slot uint32, c *conn.Conn) {
+	if c.Is(conn.FlagResume) && js.set.out.Proof(slot).Ticket() != "" {
+		js.set.store.IssuedTickets.Store(true)
+	}
 	if b := js.box(slot); b != nil && b.At < b.since && c.Is(conn.FlagResume) && js.pending[slot] == nil {
 		js.of(slot).brought = &brought{resumes: true, tickets: ticketsOf(js.set.out.Proof(slot))}
 	}

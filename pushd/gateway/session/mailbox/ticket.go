@@ -135,6 +135,9 @@ func (ts *tickets) check(slot uint32, c *conn.Conn, b *mailbox, j *joining) {
 			j.owed = store.OwedIfMoved
 		}
 	}
+	if len(proofs) > 0 {
+		t.store.IssuedTickets.Store(true)
+	}
 	same := len(proofs) > 0 && len(proofs) == len(login.tickets) && proofs[len(proofs)-1].Len() == len(groups)
 	for group, origin := range ts.limited(slot, c) {
 		if _, later := j.starts[group]; later {
