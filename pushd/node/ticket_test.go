@@ -121,6 +121,7 @@ func TestClientThatIsAddedToItsFirstGroupGetsItsStoredMessages(t *testing.T) {
 		return read(t, n, "resume=1&gpos=@&last="+last+"&token="+signed(claims{"sub": "ann"}), 0)
 	}
 	c := connect("")
+	c.next(`"type":"position"`)
 	if _, err := n.API.Send(t.Context(), pushdapi.Send{User: "ann", Class: "stored", Data: []byte(`"direct"`)}); err != nil {
 		t.Fatal(err)
 	}

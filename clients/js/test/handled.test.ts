@@ -63,7 +63,7 @@ test("status sees what has not reached the application", { ...needsNode, concurr
   await Promise.all([
     drill("a handler takes 8 s", async site => {
       eachVictim(user => site.open(user, "2", { onMessage: () => pause(8000, undefined, { ref: false }) }));
-      assert.match(await site.expect("handlers_slow"), /in common .* of the client web\/2, but 0 % .* next pushctl top --by handled .* measured for 100 % of the users/);
+      assert.match(await site.expect("handlers_slow"), /in common .* of the client web\/2, but 0 % .* next pushctl top --by handled .* receipts cover [1-9]\d* % of the messages/);
       assert.match(await site.pushctl("top", "--by", "handled"), /HANDLED.* handles its messages after/);
       assert.match(await site.pushctl("top", "--by", "handled", "--group-by", "client"), /MAX HANDLED web\/2/);
       assert.match(await site.pushctl("stats"), /handled after .* of 100 % of the users/);

@@ -85,10 +85,10 @@ func tailOf(t *testing.T, body string) []byte {
 // logged passes a tail through a group's log, and replaces the random position with groupPos.
 func logged(t *testing.T, tail []byte) []byte {
 	r := brokertest.New(t)
-	r.Router.Logs.Open("news").Search(nil, func() {})
+	r.Router.Logs.Groups.Open("news", true).Search(nil, func() {})
 	msg, space, _ := r.Messages.New(len(tail), slab.Meta{})
 	copy(space, tail)
-	msg, _ = r.Router.Logs.Of([]byte("news")).Append(msg, 1, func(int) bool { return false })
+	msg, _ = r.Router.Logs.Groups.Of([]byte("news")).Append(msg, 1, func(int) bool { return false })
 	defer r.Messages.Release(msg)
 	return regexp.MustCompile(`[0-9a-f]{16}`).ReplaceAll(r.Messages.Tail(msg), []byte(groupPos))
 }

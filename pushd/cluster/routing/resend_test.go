@@ -117,7 +117,8 @@ func TestRecallWaitsForMarkers(t *testing.T) {
 }
 
 // One entry node links to an owner later than the gateways do, as after that owner's restart.
-func TestRecallWaitsUntilADetourIsOver(t *testing.T) {
+// The log asks again after an inexact result.
+func TestRecallIsExactOnlyWhenADetourIsOver(t *testing.T) {
 	w := newWorld(t, 1, 4)
 	entry, owner, gateway, next := w.nodes[0], w.nodes[1], w.nodes[2], w.nodes[3]
 	c := gateway.connect(ownedBy(owner))
@@ -129,13 +130,15 @@ func TestRecallWaitsUntilADetourIsOver(t *testing.T) {
 	entry.send(c.name, 0)
 	clear(w.cuts)
 	w.run(time.Second)
-	recalled := false
-	next.do(func() {
-		next.Recall(&Recall{Name: c.name, Cut: func() {}, Done: func(buffers [][]byte, exact bool) { recalled = len(buffers) == 1 && exact }})
-	})
-	w.run(2 * silence)
-	if !recalled || len(c.got) != 2 {
-		t.Errorf("exact buffer: %v, messages: %v", recalled, c.got)
+	for _, want := range []bool{false, true} {
+		recalled := !want
+		next.do(func() {
+			next.Recall(&Recall{Name: c.name, Cut: func() {}, Done: func(buffers [][]byte, exact bool) { recalled = len(buffers) == 1 && exact }})
+		})
+		w.run(silence + TickEvery)
+		if recalled != want || len(c.got) != 2 {
+			t.Errorf("exact buffer: %v, want %v; messages: %v", recalled, want, c.got)
+		}
 	}
 }
 

@@ -241,7 +241,7 @@ func (r *backlog) put(slot uint32, c *conn.Conn, b *mailbox, msg slab.Ref, seq u
 }
 
 // jump calls move, which reports whether it has moved mailboxes past messages that the store has lost or deleted.
-// The gap then leads from the old position to the new one. reason is that of protocol.Gap.
+// The gap then leads from the old position to the new one. reason is that of the frame.
 func (r *backlog) jump(slot uint32, c *conn.Conn, reason string, move func() bool) {
 	before := r.frames.position(slot, c)
 	if move() {
