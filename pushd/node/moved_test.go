@@ -142,10 +142,14 @@ func TestMovingTellsOfMissedRooms(t *testing.T) {
 		missed()
 		r = read(t, b, "user="+user+query+"&last="+last, 0)
 		defer r.leave(b)
-		r.body.Scan()
+		if _, err := b.API.Send(t.Context(), pushdapi.Send{User: user, ID: "next", Data: []byte("1")}); err != nil {
+			t.Fatal(err)
+		}
+		for r.body.Scan() && r.atPing() { // the hello or a ping has the new position
+		}
 		return r.body.Text()
 	}
-	const nothing, gap = `"type":"ping","pos"`, `"type":"gap","reason":"replay"`
+	const nothing, gap = `"id":"next"`, `"type":"gap","reason":"replay"`
 	expect := func(got, want string) {
 		t.Helper()
 		if !strings.Contains(got, want) {
