@@ -30,13 +30,16 @@ func endsSessions(t keeperapi.TokenSet) bool {
 // checkNodesKeepAccess refuses to take a token from nodes, because no later change could reach them. Only a connected
 // node shows which token it has, so an offline node protects each token that a node may have used.
 func (s *Server) checkNodesKeepAccess(tokens []keeperapi.TokenSet) error {
-	if !slices.ContainsFunc(tokens, endsSessions) {
+	if len(tokens) == 0 {
 		return nil
 	}
 	hosts := s.cfg.State.Trust().States() // these have tokens of their own
 	offline := s.away(func(id string, _ map[string]string) bool { return hosts[id] == "" })
 	for _, t := range s.cfg.Sessions.Tokens() {
-		ends := slices.ContainsFunc(tokens, func(next keeperapi.TokenSet) bool { return next.Name == t.Name && endsSessions(next) })
+		ends := slices.ContainsFunc(tokens, func(next keeperapi.TokenSet) bool {
+			expiresSooner := next.Expires != 0 && (t.Expires == 0 || next.Expires < t.Expires)
+			return next.Name == t.Name && (endsSessions(next) || expiresSooner)
+		})
 		if !ends || !t.Role.Allows(keeperapi.RoleOperate) {
 			continue
 		}

@@ -65,6 +65,7 @@ func TestApplyKeepsTheTokenOfNodesAndWaitsForThem(t *testing.T) {
 	o.run("apply --undo "+table.Rev(result.Revision), 1, "gw-2 reaches the keepers with the token nodes")
 	o.run("apply "+o.file("down", "[tokens.nodes]\nrole = 'read'"), 1, "gw-2 reaches the keepers with the token nodes")
 	o.run("apply "+o.file("over", "[tokens.nodes]\nrole = 'operate'\nexpires = 2001-01-01"), 1, "gw-2 reaches the keepers with the token nodes")
+	o.run("apply "+o.file("soon", "[tokens.nodes]\nrole = 'operate'\nexpires = 2101-01-01"), 1, "gw-2 reaches the keepers with the token nodes")
 	file := o.file("fleet.toml", "[fleet]\ngc.percent = 70")
 	o.run("apply --prune --plan all --soak 0s "+file, 0, "the token nodes stays, because nodes reach", "- token unused")
 	o.run("apply --prune --check "+file, 0, "the token nodes stays")
