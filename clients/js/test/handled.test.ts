@@ -66,7 +66,7 @@ test("status sees what has not reached the application", { ...needsNode, concurr
       assert.match(await site.expect("handlers_slow"), /in common .* of the client web\/2, but 0 % .* next pushctl top --by handled .* receipts cover [1-9]\d* % of the messages/);
       assert.match(await site.pushctl("top", "--by", "handled"), /HANDLED.* handles its messages after/);
       assert.match(await site.pushctl("top", "--by", "handled", "--group-by", "client"), /MAX HANDLED web\/2/);
-      assert.match(await site.pushctl("stats"), /handled after .* of 100 % of the users/);
+      assert.match(await site.pushctl("stats"), /handled after .* [1-9]\d* % have receipts/);
       assert.match(await site.pushctl("why", "u0", "--for", "1s", "--no-probe"), /handler is slow.* From publish to handled/);
       assert.match(await (await fetch(`http://${site.node.private}/metrics`)).text(), /pushd_impact_cause\{.*handlers are behind/);
     }),
