@@ -79,3 +79,19 @@ func TestHelloWaitsForTheSearch(t *testing.T) {
 		t.Errorf("the hello came after %v", waited)
 	}
 }
+
+func TestLogThatOverflowsDuringALoginGivesAGap(t *testing.T) {
+	r := sessiontest.New(t, "replay.messages_max", "2")
+	first := r.WS("user=ann&resume=1")
+	r.Send("ann", "0", slab.Meta{})
+	last := first.Read().Str("pos")
+	answer := r.AddSlowPeers()
+	c := r.WS("user=ann&resume=1&last=" + last) // it has found its user's position, and searches for that of the broadcasts
+	for _, data := range []string{"1", "2", "3"} {
+		r.Send("ann", data, slab.Meta{})
+	}
+	answer()
+	c.ExpectType("gap")
+	c.ExpectData("2")
+	c.ExpectData("3")
+}

@@ -115,6 +115,22 @@ func (t *Tracker) endPauses(until int64) {
 	}
 }
 
+// placeUser sets a connection's place to the client's position in its user's log. The log has gone on while the login
+// waited for its other searches, so it may no longer have that position.
+func (g *Subscriptions) placeUser(slot uint32, r *subscription) {
+	if r.placed && !r.log.Valid(r.place) { // it has adopted other positions
+		r.placed = false
+		g.find(g.conns.Handle(slot), r)
+	}
+	if !r.placed {
+		return
+	}
+	place, position, _ := r.log.Start(r.place.At)
+	if r.placed = place == r.place; r.placed {
+		g.tracker.states[slot] = placeOf(place.At, position)
+	}
+}
+
 // conclude gives a client its first position on this connection. greet is nil if it has had its hello.
 func (t *Tracker) conclude(slot uint32, c *conn.Conn, l *login, greet func(pos string)) {
 	g := t.logs
@@ -131,6 +147,7 @@ func (t *Tracker) conclude(slot uint32, c *conn.Conn, l *login, greet func(pos s
 	}
 
 	user := g.toUser(slot)
+	g.placeUser(slot, user)
 	t.countReturn(slot, c, l, user)
 	gap := l.incomplete || user.placed && user.log.Any(user.place, t.isLate)
 	var restarted []*subscription
@@ -146,7 +163,6 @@ func (t *Tracker) conclude(slot uint32, c *conn.Conn, l *login, greet func(pos s
 	for i, r := range restarted {
 		frames[i] = protocol.GroupPosition{Group: r.name.Text, GroupPos: g.skipMissing(slot, c, r)}
 	}
-	g.skipMissing(slot, c, user) // sets the connection's place
 	g.updateSum(slot, c)
 	t.out.SetProof(slot, t.out.Proof(slot).WithTurn(l.turn))
 	start := t.tellPosition(slot, c)

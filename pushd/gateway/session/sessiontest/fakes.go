@@ -237,11 +237,15 @@ func (r *Rig) AddSilentPeers() {
 	r.Node.Router.Logs.SetInFleet(true)
 }
 
-// emptyPeers have no logs.
-type emptyPeers struct{ silentPeers }
+// emptyPeers have no logs. They say so once answer is closed.
+type emptyPeers struct {
+	silentPeers
+	answer chan struct{}
+}
 
-func (emptyPeers) AskLogs(_ recent.Name, _ string, _ []byte, cut func(), done func([][]byte, bool, time.Duration)) bool {
+func (p emptyPeers) AskLogs(_ recent.Name, _ string, _ []byte, cut func(), done func([][]byte, bool, time.Duration)) bool {
 	go func() {
+		<-p.answer
 		cut()
 		done(nil, true, time.Hour)
 	}()
@@ -249,7 +253,12 @@ func (emptyPeers) AskLogs(_ recent.Name, _ string, _ []byte, cut func(), done fu
 }
 
 // AddEmptyPeers puts the node into a fleet in which no other node has a log.
-func (r *Rig) AddEmptyPeers() {
-	r.Node.Router.Logs.SetPeers(emptyPeers{})
+func (r *Rig) AddEmptyPeers() { r.AddSlowPeers()() }
+
+// AddSlowPeers is like AddEmptyPeers, but no search ends before the test calls answer.
+func (r *Rig) AddSlowPeers() (answer func()) {
+	peers := emptyPeers{answer: make(chan struct{})}
+	r.Node.Router.Logs.SetPeers(peers)
 	r.Node.Router.Logs.SetInFleet(true)
+	return func() { close(peers.answer) }
 }
