@@ -2,6 +2,7 @@ package recent
 
 import (
 	"testing"
+	"testing/synctest"
 )
 
 func TestRepeatOfACopiedMessage(t *testing.T) {
@@ -63,6 +64,34 @@ func TestOnlyConnectionThatWaitsForItsMessagesNeedsNoRepeat(t *testing.T) {
 			g.resume(start)
 			if added, _ := g.add(1); added.Repeat != alone {
 				t.Errorf("alone: %v, but the repeat has the result %+v", alone, added)
+			}
+			w.settle()
+		})
+	}
+}
+
+// After a crash, a search waits for the next owner, and so do the messages that were on their way.
+func TestMessageThatIsNewerThanTheSearchNeedsNoRepeat(t *testing.T) {
+	for _, hasNewClient := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 2)
+			w.ofUser = true
+			other, g := w.gateways[0], w.gateways[1]
+			start := other.start()
+			w.now += 1000
+			if hasNewClient { // it leaves with a provisional position, which will lie after the message
+				log := g.Open("room")
+				log.Search(nil, func() {})
+				log.Leave()
+				w.now++
+			}
+			g.Open("room").Search(&start, func() {})
+			w.now += 3000
+			other.add(1)
+			w.now += 5
+			w.settle()
+			if added, _ := g.add(1); added.Repeat == hasNewClient {
+				t.Errorf("with a new client: %v, the repeat has the result %+v", hasNewClient, added)
 			}
 			w.settle()
 		})

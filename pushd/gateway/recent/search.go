@@ -49,8 +49,10 @@ func (s *Set) InFleet() bool { return s.inFleet.Load() }
 // search is a log's queries to the other nodes. Only one runs at a time, so a reconnect storm costs a few queries. The
 // lock of the log guards it.
 type search struct {
-	log     Log
-	began   uint32 // ms clock
+	log Log
+	// shownAt is when a client may first have got a provisional position, on the ms clock, or 0. A client that waits for
+	// its own position gets none.
+	shownAt uint32
 	running bool
 	waiting []request // for the next round
 	cut     Index     // the log had the messages up to here when the others answered; 0 none
@@ -119,10 +121,11 @@ func (log Log) searchNow(q request) {
 func (log Log) enqueue(l locked, q request) *search {
 	q.entered = l.leftAt
 	if s := l.search(); s != nil {
-		s.waiting = append(s.waiting, q)
+		s.add(l, q)
 		return nil
 	}
-	s := &search{log: log, began: l.set.Clock(), waiting: []request{q}}
+	s := &search{log: log}
+	s.add(l, q)
 	if l.stripe.searches == nil {
 		l.stripe.searches = map[nametable.Row]*search{}
 	}
@@ -130,6 +133,13 @@ func (log Log) enqueue(l locked, q request) *search {
 		l.stripe.searches[l.row] = s
 	}
 	return s
+}
+
+func (s *search) add(l locked, q request) {
+	s.waiting = append(s.waiting, q)
+	if q.want == nil && s.shownAt == 0 {
+		s.shownAt = max(1, l.set.Clock())
+	}
 }
 
 // hurry runs a search that has waited in the background, unless a client has needed it meanwhile.
@@ -336,10 +346,8 @@ func (s *search) adopt(l locked, r *round, a *answer) {
 	switch {
 	case l.ofUsers:
 		l.show()
-		l.changed, l.former, r.formerAge = min(l.changed, a.changed), by, l.age(s.began)
-		if l.agreed || l.version > 0 {
-			r.formerAge = math.MaxInt64
-		}
+		l.changed, l.former = min(l.changed, a.changed), by
+		r.formerAge = s.formerAge(l)
 	case !a.touched && !l.is(isTouched):
 		l.changed = min(l.changed, a.changed)
 	case l.head == s.cut:
@@ -367,6 +375,17 @@ func (s *search) adopt(l locked, r *round, a *answer) {
 	} else {
 		l.release(older)
 	}
+}
+
+// formerAge returns for how long clients may have had the positions that an adoption replaces. It is negative if none has.
+func (s *search) formerAge(l locked) time.Duration {
+	switch {
+	case l.agreed || l.version > 0:
+		return math.MaxInt64
+	case s.shownAt == 0:
+		return -1
+	}
+	return l.age(s.shownAt)
 }
 
 func (l locked) prepend(r *round, older []entry, base Position) {
