@@ -16,9 +16,11 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 )
 
-// Eraser deletes messages and users in the whole fleet. An error is revocation.ErrFull, revocation.ErrDisk or the store's.
+// Eraser replaces messages, and deletes messages and users in the whole fleet. An error is revocation.ErrFull, revocation.ErrDisk or the store's.
 type Eraser interface {
-	Delete(context.Context, revocation.Entry) (unanswered []string, err error)
+	Delete(context.Context, revocation.Entry, store.Deleted) (unanswered []string, err error)
+	Revoke(context.Context, revocation.Entry) (unanswered []string, err error)
+	Replace(context.Context, *message.Message) (place uint64, err error)
 	Erase(context.Context, deletion.Users) (pushdapi.Erased, error)
 	Wiped(context.Context) (pushdapi.Wiped, error)
 }
@@ -108,6 +110,8 @@ func (p *Server) deleteMessages(r *http.Request) (any, error) {
 	}
 	group, name := d.Group != "", d.User+d.Group
 	what, entry := "deleted a message", revocation.DeletionOfID(group, name, d.ID)
+	frame := store.DeletedOf(group, name)
+	frame.ID, frame.All = d.ID, d.All
 	switch {
 	case d.Prefix != "":
 		what, entry = "deleted the messages of a prefix", revocation.DeletionOfPrefix(d.Prefix)
@@ -118,10 +122,10 @@ func (p *Server) deleteMessages(r *http.Request) (any, error) {
 		if err != nil {
 			return nil, err
 		}
-		entry = revocation.DeletionOf(m)
+		entry, frame = revocation.DeletionOf(m), deletion.FrameOf(m)
 	}
 	p.Revoked.add(what, access.Actor(r.Context()))
-	unanswered, err := p.Eraser.Delete(r.Context(), entry)
+	unanswered, err := p.Eraser.Delete(r.Context(), entry, frame)
 	return pushdapi.Deleted{UnansweredNodes: p.withStopped(r, unanswered)}, err
 }
 
@@ -156,7 +160,7 @@ func isOneOf(a, b, c bool) bool { return a != b != c && !(a && b) }
 
 func (p *Server) messageAt(ctx context.Context, group bool, name string, seq uint64) (*store.Message, error) {
 	if p.broker.HasStore() {
-		got, err := p.broker.Inbox.Look(ctx, store.Ask{To: name, Group: group, After: seq - 1})
+		got, err := p.broker.Inbox.Look(ctx, store.Ask{To: name, Group: group, After: seq - 1, Count: 1})
 		switch {
 		case err != nil || got.More && len(got.Messages) == 0:
 			return nil, store.ErrUnavailable

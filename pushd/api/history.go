@@ -5,28 +5,32 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"net/http"
+	"net/url"
+	"slices"
 	"strconv"
 
+	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/api/access"
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
-// serveHistory lists the stored messages of a user or a group. Without ?after=, a user's list starts after their
+// serveHistory lists the stored messages of a user or a group. Without parameters, a user's list starts after their
 // last acknowledgement.
 func (p *Server) serveHistory(w http.ResponseWriter, r *http.Request, to string, group bool) {
+	page, err := pageOf(r.URL.RawQuery)
+	if err != nil {
+		refuse(w, http.StatusBadRequest, "bad_field", err.Error())
+		return
+	}
 	if !p.keeps(w) {
 		return
 	}
-	a := store.Ask{To: to, Group: group, Floor: !group, First: true}
-	if text := r.URL.Query().Get("after"); text != "" {
-		var err error
-		if a.After, err = strconv.ParseUint(text, 10, 64); err != nil {
-			refuse(w, http.StatusBadRequest, "bad_field", fmt.Sprintf("after=%.40s: expected the seq of a message", text))
-			return
-		}
-		a.Floor, a.First = false, false
+	a := page.Ask(group, to)
+	if page == (store.Page{}) {
+		a.Floor, a.First = !group, true
 	}
 	got, err := p.broker.Inbox.Look(r.Context(), a)
 	// A replica that lags, or has no leader, may know only that more is to come. The caller could not continue from such a page.
@@ -36,11 +40,39 @@ func (p *Server) serveHistory(w http.ResponseWriter, r *http.Request, to string,
 	}
 	h := pushdapi.History{Count: got.Waiting, Missed: got.Missed, Parked: got.Parked, More: got.More, Messages: []json.RawMessage{}}
 	for i := range got.Messages {
-		m := &got.Messages[i]
-		// What is stored is the tail of a frame: see package message.
-		h.Messages = append(h.Messages, append(fmt.Appendf(nil, `{"seq":%d,`, m.Seq), m.Data...))
+		h.Messages = append(h.Messages, got.Messages[i].AppendEntry(nil))
 	}
 	answer(w, http.StatusOK, h)
+}
+
+// pageOf reads the parameters of a request for stored messages. An empty parameter counts as absent.
+func pageOf(rawQuery string) (page store.Page, err error) {
+	query, err := url.ParseQuery(rawQuery)
+	if err != nil {
+		return page, errors.New("cannot parse the query: percent-encode its values")
+	}
+	for _, name := range slices.Sorted(maps.Keys(query)) {
+		text := query.Get(name)
+		number, err := strconv.ParseUint(text, 10, 64)
+		switch {
+		case name != "n" && name != "before" && name != "after":
+			return page, fmt.Errorf("unknown parameter %.40q; use n, before or after", name)
+		case len(query[name]) > 1:
+			return page, fmt.Errorf("the parameter %s is given more than once", name)
+		case text == "":
+		case name == "n" && (err != nil || number < 1 || number > push.PageMax):
+			return page, fmt.Errorf("n=%.40s: expected a number from 1 to %d", text, push.PageMax)
+		case name == "n":
+			page.Count = int(number)
+		case err != nil || name == "before" && number == 0:
+			return page, fmt.Errorf("%s=%.40s: expected the seq of a message", name, text)
+		case name == "before":
+			page.Before = number
+		default:
+			page.After, page.HasAfter = number, true
+		}
+	}
+	return page, nil
 }
 
 // inboxesUsual is the default number of users in a response.

@@ -142,7 +142,7 @@ func (p *Server) endFollow(r *http.Request, n names) error {
 
 // recordUnfollow keeps a restore through any node from bringing a follow back.
 func (p *Server) recordUnfollow(r *http.Request, user, group string) (unanswered []string, err error) {
-	return p.Eraser.Delete(r.Context(), revocation.Unfollow(user, group))
+	return p.Eraser.Revoke(r.Context(), revocation.Unfollow(user, group))
 }
 
 // serveEndLogin bans one login of a user.

@@ -9,6 +9,8 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/broker/brokertest"
 	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
+	"github.com/pushfleet/pushfleet/pushd/message"
+	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 )
 
@@ -42,7 +44,15 @@ type localEraser struct{ *revocation.Record }
 
 var theNode = []pushdapi.ErasedNode{{Node: "a", State: pushdapi.NodeErased}}
 
-func (e localEraser) Delete(_ context.Context, entry revocation.Entry) ([]string, error) {
+func (e localEraser) Delete(ctx context.Context, entry revocation.Entry, _ store.Deleted) ([]string, error) {
+	return e.Revoke(ctx, entry)
+}
+
+func (localEraser) Replace(context.Context, *message.Message) (uint64, error) {
+	return 0, store.ErrUnavailable
+}
+
+func (e localEraser) Revoke(_ context.Context, entry revocation.Entry) ([]string, error) {
 	return nil, e.Give(&entry, 0)
 }
 

@@ -108,6 +108,10 @@ func (p *Server) takeSend(ctx context.Context, w http.ResponseWriter, body []byt
 	if !p.acceptSend(ctx, w, body, m, all) {
 		return false
 	}
+	if m.Replace {
+		p.sendReplace(ctx, w, m)
+		return false
+	}
 	o := broker.Options{Caller: callerOf(ctx), Wait: wait, Here: here, MayRefuse: true, Upload: httpconn.UploadTime(w)}
 	if _, internal := w.(*memoryResponse); internal {
 		o.Token, o.MayRefuse = jobToken, false
@@ -122,6 +126,12 @@ func (p *Server) startSend(ctx context.Context, w *httpconn.Response, sequence *
 	m := p.messages.Get().(*message.Message)
 	if !p.acceptSend(ctx, w, body, m, all) {
 		p.messages.Put(m)
+		return false
+	}
+	if m.Replace {
+		defer p.messages.Put(m)
+		w.FinishDeferred()
+		p.sendReplace(ctx, w, m)
 		return false
 	}
 	if p.broker.MayOvertake(sequence, m) {

@@ -312,6 +312,10 @@ func (s *stream) endLine(line []byte) {
 		s.refuse(number, err)
 		return
 	}
+	if m.Replace {
+		s.replace(number, m)
+		return
+	}
 	if s.results.each {
 		s.launch(number, m)
 		return

@@ -78,7 +78,8 @@ const (
 	TypeLeave   = "leave"
 	TypeMembers = "members"
 	TypeNoLast  = "no_last"
-	TypeCount   = "count" // Data is the number of a group's subscribers; only for the clients of a dialect
+	TypeDeleted = "deleted" // see store.Deleted
+	TypeCount   = "count"   // Data is the number of a group's subscribers; only for the clients of a dialect
 )
 
 // Frame is the content of any tail: a published message if Type is empty. docs/protocol/frames.md describes the fields.

@@ -4,6 +4,7 @@ package message
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"time"
@@ -27,6 +28,7 @@ type Message struct {
 	Except               Text   // a push.ConnID that does not get the message
 	Data                 []byte // one valid JSON value; set it with SetData unless it is known to be on one line
 	Retain               bool   // it becomes the last value of its groups
+	Replace              bool   // it is a new version of the stored message with its ID
 	Class                push.Class
 	TTL                  time.Duration // 0 means no limit
 	AckTimeout           time.Duration // until the event unacked; 0 means no event
@@ -114,6 +116,8 @@ func (m *Message) CheckTarget(all bool) error {
 		return &Error{Code: "no_target", Message: "the message has no target; specify user, users, group or groups (for all users: POST /v1/broadcast)"}
 	case n == 0 && m.blank != "": // a variable that was not set must not mean everybody
 		return BadField("%s is null or empty: name a group, or leave the field out to send to everybody", m.blank)
+	case m.Replace:
+		return cmp.Or(m.checkReplace(), m.checkBroadcast(all, n))
 	case n == 0 && m.Class == push.ClassStored:
 		return &Error{Code: "bad_target", Message: "a message to everybody cannot be stored; send it to users or to a group that they follow, or use another class"}
 	case m.Retain && !m.Group.Given() && len(m.Groups) == 0:
@@ -122,7 +126,12 @@ func (m *Message) CheckTarget(all bool) error {
 		return BadField("retain cannot be combined with the class stored; use another class, or read the group's stored messages instead")
 	case m.AckTimeout > 0 && (m.Class != push.ClassStored || !m.User.Given() && len(m.Users) == 0):
 		return BadField(`ack_timeout is only for stored messages to users: specify "class":"stored", and user or users`)
-	case all && !m.Group.Given() && len(m.Groups) == 0 && n > 0:
+	}
+	return m.checkBroadcast(all, n)
+}
+
+func (m *Message) checkBroadcast(all bool, targets int) error {
+	if all && !m.Group.Given() && len(m.Groups) == 0 && targets > 0 {
 		return &Error{Code: "bad_target", Message: "a broadcast cannot target users; use POST /v1/send"}
 	}
 	return nil

@@ -39,6 +39,9 @@ func Parse(line []byte, m *Message) error {
 	if sc.space(); sc.i < len(line) {
 		return sc.unexpected("the end of the message")
 	}
+	if m.Replace && m.Class == push.ClassNormal {
+		m.Class = push.ClassStored
+	}
 	return m.CheckData()
 }
 
@@ -104,7 +107,9 @@ func (m *Message) field(sc *scanner, raw []byte) error {
 	case "class":
 		return m.class(sc)
 	case "retain":
-		return m.retain(sc)
+		return flag(sc, "retain", &m.Retain)
+	case "replace":
+		return flag(sc, "replace", &m.Replace)
 	case "ttl":
 		return m.duration(sc, "ttl", TTLMax, &m.TTL)
 	case "ack_timeout":
@@ -115,7 +120,7 @@ func (m *Message) field(sc *scanner, raw []byte) error {
 	if known, err := m.label(sc, name); known {
 		return err
 	}
-	return &Error{Code: "unknown_field", Message: fmt.Sprintf("unknown field %q; use user, users, group, groups, data, id, class, ttl, ack_timeout, key, event, event_time, from, except, retain", name)}
+	return &Error{Code: "unknown_field", Message: fmt.Sprintf("unknown field %q; use user, users, group, groups, data, id, class, ttl, ack_timeout, key, event, event_time, from, except, retain, replace", name)}
 }
 
 // noteBlank records a target field that left the message without a target, and returns err.
@@ -209,9 +214,11 @@ func (m *Message) class(sc *scanner) error {
 	return nil
 }
 
-func (m *Message) retain(sc *scanner) error {
+// flag reads a boolean field.
+func flag(sc *scanner, field string, to *bool) error {
 	c := sc.space()
-	switch m.Retain = c == 't'; c {
+	*to = c == 't'
+	switch c {
 	case 't':
 		return sc.literal("true")
 	case 'f':
@@ -219,7 +226,7 @@ func (m *Message) retain(sc *scanner) error {
 	case 'n':
 		return sc.literal("null")
 	}
-	return BadField("retain must be true or false")
+	return BadField("%s must be true or false", field)
 }
 
 // duration reads "250ms" or a number of seconds, as pushdapi.Duration does.

@@ -91,6 +91,7 @@ func (n *Node) buildEraser() {
 		Peers: n.peers.Names, Stopped: n.member.Stopped, Ask: n.peers.Asker.AskOne, Forget: n.conns.Forget, SendOrders: n.publish.SendOrders})
 	if n.api.Jobs != nil {
 		n.eraser.EndDeletedJobs = n.api.Jobs.EndDeleted
+		n.eraser.Store = n.inbox
 	}
 	n.api.Eraser = n.eraser
 	n.member.Go(n.eraser.RunReplica)

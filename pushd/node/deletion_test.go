@@ -95,6 +95,7 @@ func TestDeletedMessagesStayGoneAndCauseNoGap(t *testing.T) {
 	if _, err := backEnd(n).Erase(t.Context(), "bob", "nobody"); err != nil {
 		t.Fatal(err)
 	}
+	const deletedFrames = 75 // for the 70 messages of the author, two others, and three names
 	stored("old", "", "", "later")
 	check := func(resumes bool) {
 		t.Helper()
@@ -109,9 +110,14 @@ func TestDeletedMessagesStayGoneAndCauseNoGap(t *testing.T) {
 		}
 		if resumes {
 			c := read(t, n, login+"&last="+pos, 0)
-			c.next("first")
-			c.next("second")
-			c.next("later")
+			for _, text := range []string{"first", "second", "later"} {
+				for c.next(`"seq":`); strings.Contains(c.body.Text(), `"type":"deleted"`); {
+					c.next(`"seq":`)
+				}
+				if !strings.Contains(c.body.Text(), text) {
+					t.Errorf("the client gets %s instead of %s", c.body.Text(), text)
+				}
+			}
 			c.leave(n)
 		}
 	}
@@ -123,7 +129,7 @@ func TestDeletedMessagesStayGoneAndCauseNoGap(t *testing.T) {
 	if w, err := backEnd(n).Wiped(t.Context()); err != nil || !w.Complete || w.Upto.IsZero() || len(filesWith(t, dir, "SECRET")) > 0 {
 		t.Errorf("after the wipe: %+v, %v, and the text is in %q", w, err, filesWith(t, dir, "SECRET"))
 	}
-	waitFor(t, "the node has seen the log's new front", func() bool { return n.Stats().Inbox.State.Messages < 10 })
+	waitFor(t, "the node has seen the log's new front", func() bool { return n.Stats().Inbox.State.Messages < 10+deletedFrames })
 	check(true)
 	restore(t, n, earlier)
 	n.Stop()

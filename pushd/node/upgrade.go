@@ -93,6 +93,9 @@ func (n *Node) checkInstalled() error {
 	if err == nil && isOldest && n.shared.Store.IssuedTickets.Load() {
 		return fmt.Errorf("the installed pushd is release %s, which refuses the positions that this node has given to its clients: install the newer release again", build.Oldest)
 	}
+	if err == nil && isOldest && n.revocations.HasEdits() {
+		return fmt.Errorf("the installed pushd is release %s, which would lose the messages that were edited: install the newer release again", build.Oldest)
+	}
 	return err
 }
 

@@ -147,6 +147,8 @@ type Write struct {
 	Stamp  uint64 // when it was published, for package transit; Events.Arrived gets it back
 	Data   []byte
 	Ticket uint32 // comes back in Events.Settled
+	// Done, if not nil, gets the result in place of Events.Settled. It must not wait.
+	Done func(WriteResult)
 	// RemindAt is the Due of a Reminder that is stored with the message, or 0.
 	RemindAt int64
 }
@@ -196,6 +198,15 @@ type Ask struct {
 	Came uint64
 	// Confirmed is a position up to which a Look must be complete, even if the node has not reached it. It may be 0.
 	Confirmed uint64
+
+	// These fields are for a page of the history of one user or group, in which an edited message has its latest Data and
+	// Time, and the Seq of its first version.
+	Before uint64 // only earlier messages; 0 is no bound
+	Count  int    // at most so many; 0 is the usual number
+	Newest bool   // the page ends at Before, and Batch.More says that there are older messages
+	ID     string // with Newest: only the newest message with this ID
+	// Changes asks for the records as they are delivered instead: each edit and deleted frame at its own position.
+	Changes bool
 
 	Got func(*Batch) // called once, from another goroutine
 	// Canceled, if not nil, becomes true when the response is no longer needed. The store may then answer ErrCanceled.

@@ -25,6 +25,8 @@ type Send struct {
 	From   string   `json:"from,omitempty"`
 	Except string   `json:"except,omitempty"` // the connection to leave out, as EPOCH/CONN
 	Retain bool     `json:"retain,omitempty"` // keep it as the group's last value
+
+	Replace bool `json:"replace,omitempty"` // change the stored message with this ID
 }
 
 // Result counts what became of a send, per connection.

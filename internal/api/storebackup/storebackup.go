@@ -22,8 +22,8 @@ import (
 	"github.com/pushfleet/pushfleet/internal/system/codec"
 )
 
-// Version is the format that Writer writes, and the newest that Reader reads.
-const Version = 1
+// Version is the newest format. Only a backup with Header.Edits has it, and others have version 1.
+const Version = 2
 
 // ExitIncomplete is the exit status of pushd export-store if its backup is valid, but lacks damaged records.
 const ExitIncomplete = 3
@@ -50,6 +50,8 @@ type Header struct {
 	Records uint64    `json:"records"` // an estimate, for progress
 	// TicketKeys let a restored store accept the positions that clients have kept.
 	TicketKeys []string `json:"ticket_keys,omitempty"`
+	// Edits says that messages may be edits, which a reader of version 1 would restore as new messages.
+	Edits bool `json:"edits,omitempty"`
 }
 
 // Kind says what a record holds.
@@ -115,7 +117,11 @@ type Writer struct {
 func NewWriter(w io.Writer, h Header) (*Writer, error) {
 	sum := sha256.New()
 	out := bufio.NewWriterSize(io.MultiWriter(w, sum), bufferSize)
-	fmt.Fprintf(out, firstLine, Version)
+	version := 1
+	if h.Edits {
+		version = Version
+	}
+	fmt.Fprintf(out, firstLine, version)
 	err := json.NewEncoder(out).Encode(h)
 	return &Writer{to: w, out: out, sum: sum}, errors.Join(err, out.Flush())
 }

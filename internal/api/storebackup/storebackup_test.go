@@ -62,7 +62,7 @@ func TestBadFilesAreRefused(t *testing.T) {
 	f(nil, ErrForeign)
 	f([]byte(`{"version":1,"revision":4}`+"\n"), ErrForeign)
 	f([]byte(strings.Repeat("x", 2*bufferSize)), ErrForeign)
-	f(bytes.Replace(good, []byte("backup 1"), []byte("backup 2"), 1), ErrNewer)
+	f(bytes.Replace(good, []byte("backup 1"), []byte("backup 3"), 1), ErrNewer)
 	f(append(bytes.Clone(good), 0), ErrDamaged)
 	f(write(t, []Record{sampleRecords[4], sampleRecords[3]}), ErrDamaged)
 	for i := range good {

@@ -20,6 +20,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 )
 
 var update = flag.Bool("update", false, "rewrite frames.txt")
@@ -130,6 +131,11 @@ func writeRoomFrames(t *testing.T, out *bytes.Buffer) {
 	f("members-part", message.Frame{Type: message.TypeMembers, Members: members, Again: true, Append: true, More: true})
 	f("members-crowded", message.Frame{Type: message.TypeMembers, Members: []message.Member{}, Crowded: true})
 	f("no-last", message.Frame{Type: message.TypeNoLast})
+	writeNumbered(out, "deleted", wire.Frame{}, store.Deleted{Group: "news", ID: "m1", Upto: 1798000005000}.Write().Data)
+	writeNumbered(out, "deleted-without-id", wire.Frame{}, store.Deleted{User: "ann", StoreSeq: 70, Time: 1798000000000, Upto: 1798000005000}.Write().Data)
+	writeNumbered(out, "deleted-all", wire.Frame{}, store.Deleted{Group: "news", All: true, Upto: 1798000005000}.Write().Data)
+	edit := store.Message{Group: true, Time: 1798000004000, Data: deletion.EditTail(tailOf(t, `{"group":"news","id":"m1","data":2}`), 1798000000000, 70)}
+	writeNumbered(out, "replaced", wire.Frame{}, edit.AppendTail(nil))
 	stored := store.Message{Seq: 1 << 52, Data: tailOf(t, `{"group":"news","id":"m1","from":"bob","data":1}`)}
 	page := &store.Batch{Messages: []store.Message{stored}, More: true, Missed: true}
 	writeNumbered(out, "history", wire.Frame{}, rooms.HistoryTail(json.RawMessage("7"), "news", page, 1024, false))

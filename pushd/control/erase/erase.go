@@ -1,4 +1,4 @@
-// Package erase deletes messages and users from a fleet.
+// Package erase deletes messages and users from a fleet, and replaces messages, which deletes their earlier versions.
 //
 // The node that takes a call puts it into the record of revocations of all nodes, which makes the messages unreadable
 // (spread.go). For a user, it also has all nodes drop the user from memory, and deletes the user's other records in the
@@ -82,14 +82,16 @@ type Config struct {
 	SendOrders func(entries []revocation.Entry, unanswered []string)
 	// EndDeletedJobs is jobs.Jobs.EndDeleted. It is nil on a node that can have no store.
 	EndDeletedJobs func(context.Context) error
+	Store          Store // likewise
 }
 
 // Eraser is one node's part. Its methods may be called from any goroutine.
 type Eraser struct {
 	Config
-	wake     chan struct{}
-	sweepNow chan struct{}
-	slots    chan struct{} // one for each running erasure
+	wake        chan struct{}
+	sweepNow    chan struct{}
+	announceNow chan struct{}
+	slots       chan struct{} // one for each running erasure
 
 	mu       sync.Mutex
 	forgets  map[string]bool // by request ID: true once finished
@@ -99,7 +101,8 @@ type Eraser struct {
 
 // New returns an Eraser. Every node must also call RunSweeps, and a node with a replica RunReplica.
 func New(c Config) *Eraser {
-	return &Eraser{Config: c, wake: make(chan struct{}, 1), sweepNow: make(chan struct{}, 1), slots: make(chan struct{}, erasuresMax), forgets: map[string]bool{}}
+	return &Eraser{Config: c, wake: make(chan struct{}, 1), sweepNow: make(chan struct{}, 1), announceNow: make(chan struct{}, 1),
+		slots: make(chan struct{}, erasuresMax), forgets: map[string]bool{}}
 }
 
 // Erase makes all data of some users unreadable. An error is revocation.ErrFull, revocation.ErrDisk, a *pushdapi.Error
@@ -114,7 +117,7 @@ func (e *Eraser) Erase(ctx context.Context, who deletion.Users) (result pushdapi
 	users := slices.Compact(slices.Sorted(slices.Values(who.Names)))
 	who.Names = users
 	entries := erasuresOf(who)
-	if err := e.checkFormat(ctx, entries[0]); err != nil {
+	if err := e.checkFormat(ctx, entries[0], "erase a prefix"); err != nil {
 		return result, err
 	}
 	shards, err := e.openShards(ctx)
@@ -135,6 +138,7 @@ func (e *Eraser) Erase(ctx context.Context, who deletion.Users) (result pushdapi
 	if err != nil {
 		return result, err
 	}
+	e.announceSoon()
 	for _, b := range shards { // a move leaves a copy behind, and jobs are in the main shard
 		follows, err := b.Maintenance.Erase(ctx, who, recipients)
 		if err != nil {
@@ -175,31 +179,48 @@ func erasuresOf(who deletion.Users) (entries []revocation.Entry) {
 }
 
 // checkFormat refuses an entry that a running node would ignore.
-func (e *Eraser) checkFormat(ctx context.Context, entry revocation.Entry) error {
+func (e *Eraser) checkFormat(ctx context.Context, entry revocation.Entry, call string) error {
 	if entry.Format() == 1 {
 		return nil
 	}
 	for node, r := range e.askOnce(ctx, e.Peers(), request{}) {
 		if r != nil && r.Format < entry.Format() {
-			return &pushdapi.Error{Status: http.StatusConflict, Code: "too_old", Message: "node " + node + " runs a release that cannot erase a prefix: upgrade all nodes first"}
+			return &pushdapi.Error{Status: http.StatusConflict, Code: "too_old", Message: "node " + node + " runs a release that cannot " + call + ": upgrade all nodes first"}
 		}
 	}
 	return nil
 }
 
-// Delete makes the messages that an entry describes unreadable. It returns the nodes that have not confirmed that.
-// The error is revocation.ErrFull, revocation.ErrDisk or the store's.
-func (e *Eraser) Delete(ctx context.Context, entry revocation.Entry) (unanswered []string, err error) {
-	unanswered, err = e.record(ctx, []revocation.Entry{entry})
-	group, single := entry.DeletesOne()
-	if err != nil || !e.External || !single {
+// Revoke puts an entry into the record of all nodes, and returns the nodes that have not confirmed it.
+func (e *Eraser) Revoke(ctx context.Context, entry revocation.Entry) (unanswered []string, err error) {
+	return e.record(ctx, []revocation.Entry{entry})
+}
+
+// Delete makes the messages that an entry describes unreadable, and sends their receivers a frame. The frame has no
+// receiver if the entry is for a prefix. Delete returns the nodes that have not confirmed the deletion. The error is
+// revocation.ErrFull, revocation.ErrDisk or the store's.
+func (e *Eraser) Delete(ctx context.Context, entry revocation.Entry, frame store.Deleted) (unanswered []string, err error) {
+	entries := []revocation.Entry{entry}
+	unanswered, err = e.record(ctx, entries)
+	if err != nil {
 		return unanswered, err
+	}
+	frame.Upto = entries[0].Stamp / 1000
+	e.announce(ctx, frame)
+	return unanswered, e.thin(ctx, entry)
+}
+
+// thin keeps a single deleted message from counting against the limit of an external NATS.
+func (e *Eraser) thin(ctx context.Context, entry revocation.Entry) error {
+	group, single := entry.DeletesOne()
+	if !e.External || !single {
+		return nil
 	}
 	shards, err := e.openShards(ctx)
 	for i := 0; err == nil && i < len(shards); i++ {
 		err = shards[i].Maintenance.Thin(ctx, group, entry.User, e.note)
 	}
-	return unanswered, err
+	return err
 }
 
 func (e *Eraser) openShards(ctx context.Context) (shards []*inbox.Inbox, err error) {

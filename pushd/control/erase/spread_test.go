@@ -41,7 +41,7 @@ func TestDeletionDividesMessagesAtTheCallWhateverTheClocks(t *testing.T) {
 				return &store.Message{Group: true, To: []byte("room"), Time: time.Now().Add(skew).UnixMilli(), Data: []byte(`"data":1}`)}
 			}
 			before := stored()
-			unanswered, err := e.Delete(t.Context(), revocation.DeletionOfAll(true, "room"))
+			unanswered, err := e.Revoke(t.Context(), revocation.DeletionOfAll(true, "room"))
 			if err != nil || !slices.Equal(unanswered, []string{"down"}) {
 				t.Errorf("unanswered %q, %v", unanswered, err)
 			}

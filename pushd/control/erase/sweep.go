@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
@@ -26,6 +27,9 @@ const (
 func (e *Eraser) RunSweeps(stop <-chan struct{}) {
 	ctx, cancel := context.WithCancel(context.Background())
 	go func() { <-stop; cancel() }() // ends with RunSweeps
+	var announcements sync.WaitGroup
+	defer announcements.Wait()
+	announcements.Go(func() { e.runAnnouncements(ctx) })
 	for {
 		select {
 		case <-stop:

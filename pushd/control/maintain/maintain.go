@@ -142,7 +142,7 @@ func (s *Service) restore(ctx context.Context, b *inbox.Inbox, backup io.ReadSee
 	}
 	defer scratch.Close()
 	result, err := b.Maintenance.Restore(context.WithoutCancel(ctx), maintenance.Restoring{Backup: backup, Scratch: scratch, Lossless: lossless,
-		MergeJob: jobs.Merge, Revise: s.withoutRevoked, Progress: throttled(progress)})
+		MergeJob: jobs.Merge, Revise: s.withoutRevoked, Edited: s.noteEdit, Progress: throttled(progress)})
 	if _, ok := errors.AsType[maintenance.BackupError](err); ok {
 		return nil, badBackup(err)
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/storebackup"
 	"github.com/pushfleet/pushfleet/pushd/broker/jobs"
+	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/admissions"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
@@ -52,3 +53,6 @@ func withData(r storebackup.Record, data any) *storebackup.Record {
 	r.Data, _ = json.Marshal(data) // only strings and numbers
 	return &r
 }
+
+// noteEdit has the earlier versions of a restored edit deleted, also in a fleet that did not make the edit.
+func (s *Service) noteEdit(m *store.Message) { s.Revocations.Adopt(revocation.DeletionOfEarlier(m)) }

@@ -96,7 +96,7 @@ func (t target) scan(ctx context.Context, each func(*storebackup.Header, *storeb
 
 // backupAll writes one backup of several shards.
 func (s *Service) backupAll(ctx context.Context, from []target, w io.Writer) error {
-	h := storebackup.Header{Created: time.Now().UTC(), Node: from[0].Node()}
+	h := storebackup.Header{Created: time.Now().UTC(), Node: from[0].Node(), Edits: s.Revocations.HasEdits()}
 	for _, t := range from {
 		if state := t.Log.State(); state != nil {
 			h.Records += state.Messages

@@ -12,6 +12,7 @@ import (
 	"encoding/json"
 
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // Protocol is one protocol on one transport. It has no state.
@@ -63,7 +64,6 @@ type Command struct {
 	Token  string          // login; for bind, a subscription token
 	Seq    uint32          // ack
 	Pos    string          // ack, in place of Seq
-	After  uint64          // history: a position in the store, or 0
 	Data   json.RawMessage // up, publish: any JSON; report: the whole command
 
 	Members bool   // bind: the client wants the member list
@@ -73,7 +73,7 @@ type Command struct {
 	Event   string // publish
 	Echo    bool   // publish: the sender gets the message too
 
-	Times bool // history: the client wants the time of each message
+	Page store.Page // history
 
 	Receipt Receipt // ack, ping
 }

@@ -95,6 +95,9 @@ func (r *Record) noteDeletion(e *Entry) {
 	if lengths := r.prefixLengths(); e.isOfPrefix() && !slices.Contains(lengths, len(e.User)) {
 		r.prefixes.Store(new(append(slices.Clone(lengths), len(e.User))))
 	}
+	if _, isEdit := e.editedID(); isEdit {
+		r.hasEdits.Store(true)
+	}
 	if e.deletes() && e.Stamp > r.latest.Load() {
 		r.latest.Store(e.Stamp)
 	}
@@ -130,18 +133,23 @@ func (r *Record) Cleared(group bool, name []byte) int64 {
 }
 
 // Hides implements deletion.Record.
-func (r *Record) Hides(m *store.Message) bool { return r.DeletedAt(m) != 0 }
+func (r *Record) Hides(m *store.Message) bool { return r.DeletedAt(m) != 0 || r.isReplaced(m) }
 
 // DeletedAt implements deletion.Record.
 func (r *Record) DeletedAt(m *store.Message) int64 {
-	if !r.mayHide(m.Time) {
+	if !r.mayHide(m.Time) && (!r.HasEdits() || store.KindOf(m.Data) != store.KindEdit) {
 		return 0
 	}
-	f := deletion.FieldsOf(m.Data)
-	if f.Data == nil {
-		return 0
+	switch f := deletion.FieldsOf(m.Data); {
+	case f.Replaced: // an edit that has crossed a deletion must not bring the message back
+		return r.deletedAt(m.Group, m.To, &f, f.Time)
+	case f.Data != nil:
+		return r.deletedAt(m.Group, m.To, &f, m.Time)
 	}
-	return r.deletedAt(m.Group, m.To, &f, m.Time)
+	if cleared := r.Cleared(m.Group, m.To); m.Time <= cleared && store.KindOf(m.Data) == store.KindDeleted {
+		return cleared
+	}
+	return 0
 }
 
 // HidesTail is Hides for the tail of a frame that was published at a time, in ms since 1970.
@@ -238,6 +246,9 @@ func (r *Record) Targets(after int64) deletion.Targets {
 		}
 		name, group := e.bucket(), !e.isOfUsersMessages()
 		id, byID := strings.CutPrefix(e.Subject, idSubject(group, ""))
+		if !byID {
+			id, byID = e.editedID()
+		}
 		switch {
 		case e.Subject == erasedPrefixSubject:
 			t.Users = append(t.Users, deletion.UserPrefixKey(name))

@@ -37,7 +37,7 @@ const Format = 2
 // Format returns the first version of the record in which the entry has an effect. The file has the highest version of
 // its entries, so that a release which would ignore one of them refuses to start.
 func (e Entry) Format() int32 {
-	if e.Subject == erasedPrefixSubject {
+	if _, isEdit := e.editedID(); isEdit || e.Subject == erasedPrefixSubject {
 		return 2
 	}
 	return 1

@@ -77,7 +77,8 @@ type Record struct {
 
 	latest   atomic.Int64          // the stamp of the latest deletion or erasure
 	prefixes atomic.Pointer[[]int] // the lengths of the deleted and erased prefixes
-	format   atomic.Int32          // the highest Entry.Format so far
+	hasEdits atomic.Bool
+	format   atomic.Int32 // the highest Entry.Format so far
 
 	readmissions readmissions
 

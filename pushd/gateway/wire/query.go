@@ -2,6 +2,7 @@ package wire
 
 import (
 	"fmt"
+	"math"
 	"net/url"
 	"slices"
 	"strconv"
@@ -90,12 +91,29 @@ func readHistory(r *Request, q url.Values) *HTTPError {
 	if !q.Has("history") || r.Proto != push.ProtoStream || r.Resume || len(r.Subscriptions) != 1 || r.HasBody {
 		return nil
 	}
-	after, err := strconv.ParseUint(q.Get("history"), 10, 64)
+	page, err := &r.HistoryPage, error(nil)
+	page.HasAfter, page.Changes = q.Get("history") != "newest", q.Get("history_changes") == "1"
+	if page.HasAfter {
+		page.After, err = strconv.ParseUint(q.Get("history"), 10, 64)
+	} else {
+		page.Before = math.MaxUint64
+	}
 	if err != nil {
-		return bad("bad_query", "?history= must be 0 or the seq of a stored message")
+		return bad("bad_query", "?history= must be 0, newest or the seq of a stored message")
+	}
+	if q.Has("history_before") {
+		page.Before, err = strconv.ParseUint(q.Get("history_before"), 10, 64)
+		if err != nil || page.Before == 0 {
+			return bad("bad_query", "?history_before= must be the seq of a stored message")
+		}
+	}
+	if q.Has("history_n") {
+		page.Count, err = strconv.Atoi(q.Get("history_n"))
+		if err != nil || page.Count < 1 || page.Count > push.PageMax {
+			return bad("bad_query", "?history_n= must be a number from 1 to "+strconv.Itoa(push.PageMax))
+		}
 	}
 	r.History = true
-	r.HistoryAfter = after
 	r.HistoryResume = q.Get("history_resume") == "1"
 	r.NoTries = true
 	return nil

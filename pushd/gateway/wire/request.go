@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // The paths of the client listener.
@@ -31,14 +32,14 @@ type Request struct {
 	Resume bool       // frames carry positions; always on SSE and poll
 	Poll   time.Duration
 
-	LostOnly      bool   // ?gaps=lost: missed join and leave frames, and new subscriptions, cause no gap
-	Joining       bool   // ?joining=1: no subscription relies on Last for its stored messages
-	History       bool   // ?history=: the stream ends with a page of the history of its only subscription
-	HistoryAfter  uint64 // the position after which that page begins
-	HistoryResume bool   // ?history_resume=1
-	NoTries       bool   // ?tries=0: deliveries do not count towards inbox.tries_max
-	Reasons       bool   // ?reasons=1: the hello says why subscriptions were refused
-	FromCookie    bool   // the session has taken Token from a cookie
+	LostOnly      bool       // ?gaps=lost: missed join and leave frames, and new subscriptions, cause no gap
+	Joining       bool       // ?joining=1: no subscription relies on Last for its stored messages
+	History       bool       // ?history=: the stream ends with a page of the history of its only subscription
+	HistoryPage   store.Page // that page
+	HistoryResume bool       // ?history_resume=1
+	NoTries       bool       // ?tries=0: deliveries do not count towards inbox.tries_max
+	Reasons       bool       // ?reasons=1: the hello says why subscriptions were refused
+	FromCookie    bool       // the session has taken Token from a cookie
 
 	Subscriptions []Subscription // ?subscribe=, each group once; at most SubscriptionsMax
 

@@ -136,7 +136,7 @@ func (e *Entry) ReadTail(tail []byte) bool {
 		e.Group, tail = cutString(tail[9:])
 	}
 	switch string(tail[:min(len(tail), 7)]) {
-	case `"data":`, `"event"`, `"from":`, `"ack_ti`, `"time":`, `"retain`:
+	case `"data":`, `"event"`, `"from":`, `"ack_ti`, `"time":`, `"retain`, `"replac`:
 		return true
 	}
 	return false

@@ -32,14 +32,16 @@ func (r *Reader) countAttempt(user string, cursor acks.Cursor, got *store.Batch)
 		r.cursors.Set(user, cursor)
 		return
 	}
-	old := 0
-	for old < n && got.Messages[old].Seq <= cursor.Top {
-		r.config.Parked(user, &got.Messages[old])
-		old++
+	old, parked := 0, 0
+	for ; old < n && got.Messages[old].Seq <= cursor.Top; old++ {
+		if needsHandling(got.Messages[old]) {
+			r.config.Parked(user, &got.Messages[old])
+			parked++
+		}
 	}
 	got.Messages, got.From = got.Messages[old:], cursor.Top
-	got.Parked += int64(old)
-	atomic.AddUint64(&r.count.totals.Parked, uint64(old))
+	got.Parked += int64(parked)
+	atomic.AddUint64(&r.count.totals.Parked, uint64(parked))
 	r.cursors.Set(user, acks.Cursor{Seq: cursor.Top, Parked: got.Parked})
 }
 

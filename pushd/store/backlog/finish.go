@@ -75,12 +75,12 @@ func (r *Reader) finish(ctx context.Context, q *request, l limits) error {
 	}
 	switch {
 	case !q.Floor:
-	case len(got.Messages) > 0 && !q.Uncounted:
+	case slices.ContainsFunc(got.Messages, needsHandling) && !q.Uncounted:
 		r.countAttempt(q.To, q.cursor, got)
 	case len(got.Messages) == 0 && !lost && got.Passed == 0: // only the client's acknowledgement shows that it has had the gap
 		r.advanceIdle(q.To, q.cursor, got.Upto)
 	}
-	if q.resumed != nil && len(got.Messages) > 0 {
+	if q.resumed != nil && len(got.Messages) > 0 && needsHandling(got.Messages[0]) {
 		r.countResume(q)
 	}
 	// A handler that hangs on one message has never seen the later ones. The gap repeats until it is acknowledged.
@@ -88,6 +88,9 @@ func (r *Reader) finish(ctx context.Context, q *request, l limits) error {
 	atomic.AddUint64(&r.count.totals.Read, uint64(len(got.Messages)))
 	return nil
 }
+
+// needsHandling is false for a deleted frame. A client may ignore it, so it counts as no delivery attempt.
+func needsHandling(m store.Message) bool { return store.KindOf(m.Data) != store.KindDeleted }
 
 // withholds reports whether a request has read a message that must wait. The newest of each part decides.
 func (r *Reader) withholds(q *request) bool {
@@ -183,6 +186,7 @@ func (r *Reader) limitCount(q *request, p *part, limit provision.CountLimit) {
 	if p.rule != nil { // dropHidden takes the hidden messages of this response out of the count
 		read, _ := slices.BinarySearch(p.hidden, p.last+1)
 		q.got.Waiting += p.waiting - int64(len(p.hidden[read:]))
+		q.got.Missed = q.got.Missed || provision.AtBackstop(p.waiting)
 		return
 	}
 	q.got.Waiting += min(p.waiting, limit.Current)
@@ -197,11 +201,11 @@ func (r *Reader) limitCount(q *request, p *part, limit provision.CountLimit) {
 	}
 }
 
-// merge puts the messages of all parts into one order, as far as none can be missing in between. A response for
-// groups ends at the node's position, because a group that was left out as idle may have messages after that.
+// merge puts the messages of all parts into one order, as far as none can be missing in between. A response of several
+// parts ends at the node's position, because a group that was left out as idle may have messages after that.
 func (q *request) merge() {
 	got := q.got
-	if q.All == nil {
+	if q.All == nil && len(q.parts) == 1 {
 		got.Messages, got.More = q.parts[0].messages, q.parts[0].more || q.parts[0].lags
 		got.Lags = q.parts[0].lags && q.Confirmed > 0
 		return

@@ -33,7 +33,7 @@ func (r *Reader) skipCleared(ctx context.Context, p *part) error {
 
 // skipDisplaced reports a loss to inbox.messages_max that the count no longer shows, because a sweep has lowered it.
 func (r *Reader) skipDisplaced(ctx context.Context, q *request, p *part) error {
-	if r.config.Deletions.Latest() == 0 {
+	if r.config.Deletions.Latest() == 0 || streams.IsChange(p.subject) {
 		return nil
 	}
 	var m store.Message

@@ -132,9 +132,11 @@ func (q *request) appendLimited(parts []limitedPart) []limitedPart {
 		bySubject[p.subject] = p
 	}
 	for _, limit := range q.Limited {
-		if p := bySubject[streams.MessageSubject(true, []byte(limit.Group))]; p != nil {
-			p.since = limit.Since
-			parts = append(parts, limitedPart{part: p, request: q, group: limit.Group, owed: limit.Owed})
+		for _, kind := range store.Kinds() {
+			if p := bySubject[streams.SubjectOf(kind, true, []byte(limit.Group))]; p != nil {
+				p.since = limit.Since
+				parts = append(parts, limitedPart{part: p, request: q, group: limit.Group, owed: limit.Owed})
+			}
 		}
 	}
 	return parts

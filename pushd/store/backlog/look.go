@@ -11,23 +11,42 @@ import (
 
 // Look returns messages that are not to be delivered; see store.Ask.Look. The response for one user or group includes
 // every message that was confirmed before the call, on any node, or it has Batch.More. It leaves out the messages whose
-// ttl has ended, and reads on until it has one that is valid, so that the caller can continue after it.
-func (r *Reader) Look(ctx context.Context, a store.Ask) (*store.Batch, error) {
+// ttl has ended.
+func (r *Reader) Look(ctx context.Context, a store.Ask) (got *store.Batch, err error) {
+	if !r.log.Ready() {
+		return nil, store.ErrUnavailable
+	}
+	if a.All != nil {
+		return r.lookOnce(ctx, a)
+	}
+	if r.client.Replicas > 1 {
+		a.Confirmed, err = r.client.ConfirmedEnd(ctx, streams.Messages)
+		if err != nil {
+			return nil, err
+		}
+	}
+	if a.Newest {
+		return r.pageBefore(ctx, a)
+	}
+	return r.pageAfter(ctx, a)
+}
+
+// lookValid reads on until it has a message that is valid, so that the caller can continue after it.
+func (r *Reader) lookValid(ctx context.Context, a store.Ask) (*store.Batch, error) {
 	got, err := r.lookOnce(ctx, a)
-	for err == nil && a.All == nil && (len(got.Messages) > 0 || got.Passed > 0) {
+	for err == nil && (len(got.Messages) > 0 || got.Passed > 0) {
 		read, last := len(got.Messages), got.Passed
 		if read > 0 {
 			last = max(last, got.Messages[read-1].Seq)
 		}
-		now := r.now().UnixMilli()
-		got.Messages = slices.DeleteFunc(slices.Clone(got.Messages), func(m store.Message) bool { return m.Until != 0 && now > m.Until })
+		got.Messages = slices.DeleteFunc(slices.Clone(got.Messages), func(m store.Message) bool { return r.hasExpired(&m) })
 		got.Expired += int64(read - len(got.Messages))
 		got.Waiting -= int64(read - len(got.Messages))
 		if len(got.Messages) > 0 || !got.More {
 			break
 		}
 		skipped := got
-		got, err = r.lookOnce(ctx, store.Ask{Shard: a.Shard, To: a.To, Group: a.Group, After: last})
+		got, err = r.lookOnce(ctx, store.Ask{Shard: a.Shard, To: a.To, Group: a.Group, Changes: a.Changes, Confirmed: a.Confirmed, After: last})
 		if err == nil {
 			got.From, got.Parked, got.Expired = skipped.From, skipped.Parked, skipped.Expired
 			got.Missed = got.Missed || skipped.Missed
@@ -37,16 +56,7 @@ func (r *Reader) Look(ctx context.Context, a store.Ask) (*store.Batch, error) {
 }
 
 func (r *Reader) lookOnce(ctx context.Context, a store.Ask) (got *store.Batch, err error) {
-	if !r.log.Ready() {
-		return nil, store.ErrUnavailable
-	}
 	a.Look = true
-	if r.client.Replicas > 1 && a.All == nil {
-		a.Confirmed, err = r.client.ConfirmedEnd(ctx, streams.Messages)
-		if err != nil {
-			return nil, err
-		}
-	}
 	began := time.Now()
 	for pause := streams.ReadyPoll; ; pause *= 2 {
 		got, err = r.await(ctx, a)

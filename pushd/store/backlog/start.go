@@ -3,10 +3,12 @@ package backlog
 import (
 	"context"
 	"maps"
+	"math"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/acks"
 	"github.com/pushfleet/pushfleet/pushd/store/forward"
+	"github.com/pushfleet/pushfleet/pushd/store/provision"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
@@ -98,21 +100,32 @@ func (r *Reader) startAtCursor(q *request, cursor acks.Cursor) error {
 	return err
 }
 
-// addParts adds a part for each user or group that may have messages after the start.
+// addParts adds the parts of each user or group that may have records after the start.
 func (r *Reader) addParts(q *request) {
 	q.upto = max(r.log.Head(), q.Confirmed)
-	var subjects []string
+	var names []string
 	if q.All == nil {
-		subjects = []string{streams.MessageSubject(q.Group, []byte(q.To))}
+		names = []string{q.To}
 	}
 	for _, group := range q.All {
 		if q.got.From < r.log.Activity(forward.KeyOf(true, []byte(group))).Seq {
-			subjects = append(subjects, streams.MessageSubject(true, []byte(group)))
+			names = append(names, group)
 		}
 	}
-	for _, subject := range subjects {
-		q.parts = append(q.parts, &part{subject: subject, at: q.got.From, upto: q.upto, toEnd: q.Look && q.Confirmed == 0, exact: q.Confirmed > 0,
-			bytesMax: batchBytes / len(subjects), canceled: q.Canceled})
+	group, changes := !isForUser(q.Ask), r.mayHaveChanges() && (!q.Look || q.Changes)
+	for _, name := range names {
+		kinds := []store.Kind{store.KindMessage}
+		if changes && (q.Look || r.log.MayHaveChanged(forward.KeyOf(group, []byte(name)), q.got.From)) {
+			kinds = store.Kinds()
+		}
+		for _, kind := range kinds {
+			p := &part{subject: streams.SubjectOf(kind, group, []byte(name)), at: q.got.From, upto: q.upto, toEnd: q.Look && q.Confirmed == 0,
+				exact: q.Confirmed > 0, bytesMax: batchBytes / len(names), canceled: q.Canceled}
+			if kind != store.KindMessage && provision.CountLimitOf(r.log.Info()).ByNodes {
+				p.rule = keepNewest(math.MaxInt32)
+			}
+			q.parts = append(q.parts, p)
+		}
 	}
 }
 
@@ -162,10 +175,11 @@ func (r *Reader) answerBeforeRestore(ctx context.Context, a store.Ask) bool {
 		names = []string{a.To}
 	}
 	for _, name := range names {
-		from, err := r.afterRestore(ctx, span, streams.MessageSubject(a.Group || a.All != nil, []byte(name)), old)
-		got.From, got.Err = min(got.From, from), err
-		if err != nil {
-			break
+		for _, kind := range store.Kinds() {
+			if got.Err == nil {
+				from, err := r.afterRestore(ctx, span, streams.SubjectOf(kind, !isForUser(a), []byte(name)), old)
+				got.From, got.Err = min(got.From, from), err
+			}
 		}
 	}
 	a.Got(got)

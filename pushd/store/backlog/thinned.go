@@ -2,9 +2,11 @@ package backlog
 
 import (
 	"context"
+	"errors"
 	"math"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/deletion"
 	"github.com/pushfleet/pushfleet/pushd/store/provision"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 	"github.com/pushfleet/pushfleet/pushd/store/surplus"
@@ -40,14 +42,26 @@ func (r *Reader) thinningOf(ctx context.Context, subject string, after uint64, r
 		if err != nil {
 			return t, err
 		}
-		if t.displaced = rule.Displaced(lives); t.displaced != 0 || len(lives) < window {
+		t.hidden = nil
+		for _, m := range lives {
+			if m.Deleted != 0 {
+				t.hidden = append(t.hidden, m.Seq)
+			}
+		}
+		from, whole := after, len(lives) < window
+		if !whole {
+			from = lives[0].Seq - 1
+		}
+		if lives, err = r.withEdited(ctx, lives, &name, from); err != nil {
+			return t, err
+		}
+		if t.displaced = rule.Displaced(lives); t.displaced != 0 || whole {
 			break
 		}
 	}
 	for _, m := range lives {
 		switch {
 		case m.Deleted != 0:
-			t.hidden = append(t.hidden, m.Seq)
 		case m.Seq > t.displaced && t.kept.count == 0:
 			t.kept = kept{m.Seq, 1}
 		case m.Seq > t.displaced:
@@ -60,8 +74,11 @@ func (r *Reader) thinningOf(ctx context.Context, subject string, after uint64, r
 // skipThinned applies the limit to a part whose records exceed it, if some of them are deleted messages. An external
 // NATS counts the records itself; see Hidden.
 func (r *Reader) skipThinned(ctx context.Context, q *request, p *part, l limits) error {
-	if len(p.messages) == 0 || !l.count.ByNodes || !l.count.Exceeded(q.got.From, p.waiting) || p.messages[0].Time > r.config.Deletions.Latest()/1000 {
+	if len(p.messages) == 0 || p.rule != nil || !l.count.Exceeded(q.got.From, p.waiting) || p.messages[0].Time > r.config.Deletions.Latest()/1000 {
 		return nil
+	}
+	if !l.count.ByNodes { // the cache may have counted records that the server has deleted since
+		return r.reread(ctx, p, q.got.From)
 	}
 	after := max(q.got.From, p.since, max(1, l.first)-1)
 	t, err := r.thinningOf(ctx, p.subject, after, l.count.DeliveryRule())
@@ -106,19 +123,36 @@ func (r *Reader) LastDisplaced(ctx context.Context, subject string) (uint64, err
 		t, err := r.thinningOf(ctx, subject, 0, limit.DeliveryRule())
 		return t.displaced, err
 	}
-	var positions []uint64
-	err := r.list(ctx, subject, 0, nil, func(m *store.Message) { positions = append(positions, m.Seq) })
-	if over := int64(len(positions)) - limit.Current; over > 0 {
-		return positions[over-1], err
+	var name store.Message
+	streams.ReadMessage(&name, subject, nil, nil)
+	var lives []surplus.Life
+	err := r.list(ctx, subject, 0, nil, func(m *store.Message) { lives = append(lives, surplus.Life{Seq: m.Seq}) })
+	if err == nil {
+		lives, err = r.withEdited(ctx, lives, &name, 0)
+	}
+	if over := int64(len(lives)) - limit.Current; over > 0 {
+		return lives[over-1].Seq, err
 	}
 	return 0, err
 }
 
-// Hidden calls each with the deleted messages that the log still has of a subject.
-func (r *Reader) Hidden(ctx context.Context, subject string, each func(*store.Message)) error {
-	return r.list(ctx, subject, 0, nil, func(m *store.Message) {
+// Hidden calls each with the deleted messages and edits that the log still has of a user or group. The edits of a message
+// that the limit has pushed out are among them.
+func (r *Reader) Hidden(ctx context.Context, group bool, name []byte, each func(*store.Message)) error {
+	subject := streams.MessageSubject(group, name)
+	var displaced uint64
+	var err error
+	if r.config.Deletions.HasEdits() {
+		displaced, err = r.LastDisplaced(ctx, subject)
+		displaced = max(displaced, r.config.Deletions.Displaced(group, name))
+	}
+	return errors.Join(err, r.list(ctx, subject, 0, nil, func(m *store.Message) {
 		if r.config.Deletions.Hides(m) {
 			each(m)
 		}
-	})
+	}), r.list(ctx, streams.SubjectOf(store.KindEdit, group, name), 0, nil, func(m *store.Message) {
+		if _, place := deletion.IdentityOf(m); place <= displaced || r.config.Deletions.Hides(m) {
+			each(m)
+		}
+	}))
 }

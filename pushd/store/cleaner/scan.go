@@ -33,7 +33,7 @@ func ScanSurplus(ctx context.Context, client *streams.Client, deletions deletion
 	for _, start := range slices.Backward(starts) {
 		var headers []header
 		err := client.Scan(ctx, streams.Range{Stream: streams.Messages, After: start - 1, Upto: upto, NoData: noData}, func(r *streams.Record) error {
-			if r.Seq <= restoredUpto || len(r.Header[streams.HeaderRestored]) == 0 {
+			if !streams.IsChange(r.Subject) && (r.Seq <= restoredUpto || len(r.Header[streams.HeaderRestored]) == 0) {
 				m := store.Message{Time: streams.FirstStored(r.Header, r.Time).UnixMilli()}
 				hidden := !noData && streams.ReadMessage(&m, r.Subject, r.Header, r.Data) && deletions.Hides(&m)
 				headers = append(headers, header{r.Subject, surplus.Message{Seq: r.Seq, Size: r.Size()}, hidden})

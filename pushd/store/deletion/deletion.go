@@ -15,10 +15,12 @@ import (
 // Record is the deletions and revocations that a node knows. Its methods may be called from any goroutine, and do not wait.
 type Record interface {
 	store.Rights
-	// Hides reports whether a message is deleted. A message without a Time counts as older than all deletions.
+	// Hides reports whether a message is deleted, or has a later version. A message without a Time counts as older than all deletions.
 	Hides(*store.Message) bool
-	// DeletedAt returns when a message was deleted, in ms since 1970, or 0.
+	// DeletedAt returns when a message was deleted, in ms since 1970, or 0. An edit does not count.
 	DeletedAt(*store.Message) int64
+	// HasEdits reports whether the log may have an edit.
+	HasEdits() bool
 	// Cleared returns the Time up to which all messages of a name are deleted, or 0.
 	Cleared(group bool, name []byte) int64
 	// ErasedAt returns when a user was erased, in ms since 1970, or 0.
@@ -91,6 +93,7 @@ func (none) Cleared(bool, []byte) int64       { return 0 }
 func (none) ErasedAt(string) int64            { return 0 }
 func (none) Displaced(bool, []byte) uint64    { return 0 }
 func (none) Front(first uint64) uint64        { return first }
+func (none) HasEdits() bool                   { return false }
 func (none) Latest() int64                    { return 0 }
 func (none) Digest(int64) uint64              { return 0 }
 func (none) Targets(int64) Targets            { return Targets{} }

@@ -3,14 +3,19 @@ package deletion
 import (
 	"bytes"
 	"encoding/json"
+	"strconv"
 )
 
 // Fields are the parts of a message that decide whether it is deleted. Missing ones are empty.
 type Fields struct {
-	ID, User, Group, From []byte
-	Data                  []byte // with the brace that ends the frame
-	Retained              bool
-	AckTimeout            bool
+	ID, User, Group, From, Event []byte
+	Data                         []byte // with the brace that ends the frame
+	Retained                     bool
+	AckTimeout                   bool
+
+	Replaced bool // the message is an edit, and has the next two fields of its first version
+	Time     int64
+	Place    uint64
 }
 
 // FieldsOf reads the tail of a frame (see package message). It allocates only for a string with escapes.
@@ -35,6 +40,14 @@ func FieldsOf(tail []byte) (f Fields) {
 			f.Group = unquote(value)
 		case `"from"`:
 			f.From = unquote(value)
+		case `"event"`:
+			f.Event = unquote(value)
+		case `"replaced"`:
+			f.Replaced = true
+		case `"time"`:
+			f.Time, _ = strconv.ParseInt(string(value), 10, 64)
+		case `"store_seq"`:
+			f.Place, _ = strconv.ParseUint(string(value), 10, 64)
 		case `"retained"`:
 			f.Retained = true
 		case `"ack_timeout"`:

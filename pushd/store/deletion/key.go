@@ -47,7 +47,7 @@ func AppendKeys(keys []Key, m *store.Message, prefixes []int) []Key {
 	} else {
 		keys = AppendUserKeys(keys, m.To, prefixes)
 	}
-	if len(f.ID) > 0 {
+	if len(f.ID) > 0 && f.Data != nil { // a deleted frame stays, and must not shield a later message with its ID
 		keys = append(keys, IDKey(m.Group, name, store.Hash(f.ID)))
 	}
 	if len(f.From) > 0 {

@@ -173,7 +173,7 @@ func assemble(c Config, gateway bool) (*Inbox, error) {
 	b.Writer = msglog.NewWriter(client, msglog.WriterConfig{Ready: b.Log.Ready, Wrote: c.Wrote, Settled: c.Events.Settled,
 		Remind: b.Reminders.Add, Peers: c.Peers, Gateway: gateway})
 	b.Maintenance = maintenance.New(client, b.Acks, maintenance.Config{Node: c.Node, Belongs: c.Belongs, Raising: b.Provisioner.Raising,
-		SurplusBefore: b.Backlog.SurplusBefore, LastDisplaced: b.Backlog.LastDisplaced, Hidden: b.Backlog.Hidden, Deletions: c.Deletions, Copy: b.Copy,
+		SurplusBefore: b.Backlog.SurplusBefore, LastDisplaced: b.Backlog.LastDisplaced, Hidden: b.Backlog.Hidden, Deletions: c.Deletions, Copy: b.Copy, Write: b.Writer.Write,
 		Spread: func(ctx context.Context, user string) bool { return b.Feed.Spread(ctx, user) }})
 	return b, nil
 }

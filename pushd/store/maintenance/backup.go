@@ -47,7 +47,8 @@ func (op *Operator) Backup(ctx context.Context, w io.Writer) error {
 	if err := op.checkReads(ctx); err != nil { // while an error can still reach the caller
 		return err
 	}
-	h := storebackup.Header{Created: time.Now().UTC(), Node: op.config.Node, Records: before.State.Msgs, TicketKeys: streams.TicketKeys(before)}
+	h := storebackup.Header{Created: time.Now().UTC(), Node: op.config.Node, Records: before.State.Msgs, TicketKeys: streams.TicketKeys(before),
+		Edits: op.config.Deletions.HasEdits()}
 	for _, s := range sideStreams {
 		info, err := op.client.LeaderInfo(ctx, s.name)
 		if err != nil {
@@ -78,7 +79,8 @@ func (op *Operator) Backup(ctx context.Context, w io.Writer) error {
 	}
 	write := func(m *storebackup.Record) error {
 		stored := store.Message{Group: m.Kind == storebackup.GroupMessage, To: []byte(m.Name), Time: m.Time / 1e6, Data: m.Data}
-		if omitted.Has(m.Seq) || op.config.Deletions.Hides(&stored) {
+		// A restore gives every client a gap, so the backup needs no deleted frames.
+		if omitted.Has(m.Seq) || store.KindOf(m.Data) == store.KindDeleted || op.config.Deletions.Hides(&stored) {
 			return nil
 		}
 		return out.Write(m)

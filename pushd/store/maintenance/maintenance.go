@@ -33,7 +33,9 @@ type Config struct {
 	// LastDisplaced is backlog.Reader.LastDisplaced.
 	LastDisplaced func(ctx context.Context, subject string) (uint64, error)
 	// Hidden is backlog.Reader.Hidden.
-	Hidden    func(ctx context.Context, subject string, each func(*store.Message)) error
+	Hidden func(ctx context.Context, group bool, name []byte, each func(*store.Message)) error
+	// Write is store.Writer.Write, for deleted frames.
+	Write     func(*store.Write) bool
 	Deletions deletion.Record // may be nil
 	Copy      *readcopy.Copy
 }

@@ -37,6 +37,8 @@ type Restoring struct {
 	// Revise returns a record without what has been revoked or deleted since the backup, or nil to leave it out.
 	// The function may be nil.
 	Revise func(*storebackup.Header, *storebackup.Record) *storebackup.Record
+	// Edited gets each edit that is written. It may be nil.
+	Edited func(*store.Message)
 	// Lossless is set if no message can be missing from the backup. Clients without a position then get no gap.
 	Lossless bool
 }
@@ -90,6 +92,8 @@ type restore struct {
 	oldest int64    // messages stored before this time have expired
 	ids    []uint64 // of the backup's messages, sorted
 
+	backupPlaces []place // of the backup's edits
+
 	backupBytes int64  // see storedSizeMax
 	ticketKeys  string // for streams.MetaTicketKeys
 	wasPaused   bool   // by an earlier restore
@@ -104,7 +108,8 @@ type restore struct {
 	admissions map[string][]byte      // of the current store, by store.AdmissionsOf
 	copies     []copied               // by position
 
-	keptBytes int64 // see storedSizeMax
+	keptBytes  int64   // see storedSizeMax
+	keptPlaces []place // of the kept edits
 }
 
 // copied is the copy of a kept group message that an interrupted attempt has left in the store.
@@ -134,6 +139,10 @@ func (r *restore) verify(info *jetstream.StreamInfo) (err error) {
 		default:
 			r.ids, size = append(r.ids, rec.ID), size+int64(len(rec.Name)+len(rec.Data)+recordOverhead)
 			r.backupBytes += storedSizeMax(rec)
+			if first, isEdit := placeOf(rec); isEdit {
+				r.backupPlaces = append(r.backupPlaces, first)
+				r.backupBytes += recordOverhead
+			}
 		}
 		return nil
 	})
@@ -245,7 +254,7 @@ func (r *restore) saveCurrent(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	r.result.Kept, r.keptBytes = 0, 0
+	r.result.Kept, r.keptBytes, r.keptPlaces = 0, 0, nil
 	indexOf := map[uint64]uint64{} // in kept, by ID
 	var done, start, last uint64
 	err = r.op.scanMessages(ctx, 0, info.State.LastSeq, func(m *storebackup.Record) error {
@@ -259,8 +268,14 @@ func (r *restore) saveCurrent(ctx context.Context) error {
 		if seen && m.Kind == storebackup.GroupMessage {
 			r.copies = append(r.copies, copied{m.Seq, start, index})
 		}
-		if _, inBackup := slices.BinarySearch(r.ids, m.ID); inBackup || seen || omitted.Has(m.Seq) || m.Kind == storebackup.UserMessage && m.Seq <= r.acks[m.Name].Seq {
+		first, isEdit := placeOf(m) // an edit stays even if it is acknowledged, because the backup's version is deleted
+		acked := m.Kind == storebackup.UserMessage && m.Seq <= r.acks[m.Name].Seq && !isEdit
+		if _, inBackup := slices.BinarySearch(r.ids, m.ID); inBackup || seen || omitted.Has(m.Seq) || acked {
 			return nil
+		}
+		if isEdit {
+			r.keptPlaces = append(r.keptPlaces, first)
+			r.keptBytes += recordOverhead
 		}
 		indexOf[m.ID] = r.result.Kept
 		r.result.Kept++
@@ -284,13 +299,26 @@ func (r *restore) writeMessages(ctx context.Context) error {
 		return err
 	}
 	r.start = first.Sequence
+	places := newPlaces(slices.Concat(r.backupPlaces, r.keptPlaces))
 	appendFrom := func(file io.ReadSeeker, positions *[]uint64, since time.Time) error {
 		_, _, err := r.read(file, func(_ *storebackup.Header, rec *storebackup.Record) error {
 			if !rec.Kind.IsMessage() || rec.Time < r.oldest {
 				return nil
 			}
-			m := &nats.Msg{Subject: r.pausedSubject(streams.MessageSubject(rec.Kind == storebackup.GroupMessage, []byte(rec.Name))),
-				Header: streams.Origin{Seq: rec.Seq, ID: rec.ID, Time: rec.Time}.Header(), Data: rec.Data}
+			err := places.assignBefore(rec, func() (uint64, error) {
+				seq := r.end()
+				*positions = append(*positions, rec.Seq)
+				return seq, r.out.publish(ctx, blank(), seq)
+			})
+			if err != nil {
+				return err
+			}
+			kind, group := store.KindOf(rec.Data), rec.Kind == storebackup.GroupMessage
+			m := &nats.Msg{Subject: r.pausedSubject(streams.SubjectOf(kind, group, []byte(rec.Name))),
+				Header: streams.Origin{Seq: rec.Seq, ID: rec.ID, Time: rec.Time}.Header(), Data: places.dataOf(rec)}
+			if kind == store.KindEdit && r.Edited != nil {
+				r.Edited(&store.Message{Group: group, To: []byte(rec.Name), Time: rec.Time / 1e6, Data: rec.Data})
+			}
 			if rec.Until != 0 {
 				m.Header.Set(streams.HeaderUntil, strconv.FormatInt(rec.Until, 10))
 			}

@@ -44,7 +44,7 @@ func (op *Operator) Sweep(ctx context.Context, jobs Recipients, note func(contex
 	op.sweeping.Lock()
 	defer op.sweeping.Unlock()
 	s := sweep{op: op, record: op.config.Deletions, jobs: jobs, note: note, reconnects: op.client.Conn.Stats().Reconnects,
-		reminders: map[string]bool{}, cleared: map[string]uint64{}, thinned: map[string]bool{},
+		reminders: map[string]bool{}, cleared: map[string]uint64{}, thinned: map[string]bool{}, owed: owedFrames{},
 		rules: map[string][][2]uint64{}, after: map[string]uint64{}}
 	last, err := op.Swept(ctx)
 	if err != nil {
@@ -60,7 +60,7 @@ func (op *Operator) Sweep(ctx context.Context, jobs Recipients, note func(contex
 		return err
 	}
 	// The reminders go before their messages, or they would report these as deleted by retention.
-	for _, step := range []func(context.Context) error{s.checkLog, s.search, s.sweepSides, s.noteGaps, s.deleteMessages, s.noteGaps, s.checkLog, s.log} {
+	for _, step := range []func(context.Context) error{s.checkLog, s.search, s.announce, s.sweepSides, s.noteGaps, s.deleteMessages, s.noteGaps, s.checkLog, s.log} {
 		if err := step(ctx); err != nil {
 			return err
 		}
@@ -80,6 +80,7 @@ type sweep struct {
 	info       *jetstream.StreamInfo // of the messages, at the start
 
 	hidden    surplus.List
+	owed      owedFrames
 	firstKept uint64            // the oldest record that stays
 	reminders map[string]bool   // the keys of the hidden messages' reminders
 	cleared   map[string]uint64 // by subject: the newest message that was deleted with all earlier ones
@@ -141,6 +142,9 @@ func (s *sweep) search(ctx context.Context) error {
 		isMessage := streams.ReadMessage(&m, r.Subject, r.Header, r.Data)
 		m.Seq, m.Time = r.Seq, streams.FirstStored(r.Header, r.Time).UnixMilli()
 		keys = deletion.AppendKeys(keys[:0], &m, s.targets.Prefixes)
+		if isMessage {
+			s.owed.note(s.record, &m)
+		}
 		if !isMessage || !s.record.Hides(&m) {
 			s.firstKept = min(s.firstKept, r.Seq)
 			for _, key := range keys {
@@ -158,6 +162,8 @@ func (s *sweep) search(ctx context.Context) error {
 	return err
 }
 
+func (s *sweep) announce(ctx context.Context) error { return s.op.storeFrames(ctx, s.owed) }
+
 func (s *sweep) addHidden(subject string, m *store.Message) {
 	s.hidden = append(s.hidden, surplus.Message{Seq: m.Seq})
 	if deletion.FieldsOf(m.Data).AckTimeout {
@@ -166,7 +172,7 @@ func (s *sweep) addHidden(subject string, m *store.Message) {
 	if m.Time <= s.record.Cleared(m.Group, m.To) {
 		s.cleared[subject] = m.Seq
 	} else {
-		s.thinned[subject] = true
+		s.thinned[streams.MessageSubject(m.Group, m.To)] = true
 	}
 }
 
@@ -200,7 +206,7 @@ func (op *Operator) Thin(ctx context.Context, group bool, name string, note func
 		return err
 	}
 	var positions []uint64
-	err = op.config.Hidden(ctx, subject, func(m *store.Message) {
+	err = op.config.Hidden(ctx, group, []byte(name), func(m *store.Message) {
 		if m.Seq > s.info.State.FirstSeq && !deletion.FieldsOf(m.Data).AckTimeout {
 			positions = append(positions, m.Seq)
 		}

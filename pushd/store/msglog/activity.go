@@ -11,6 +11,7 @@ type groupActivity struct {
 	from     atomic.Uint64 // the node has passed on every message after it that had a receiver here
 	all      activity      // applies to every group: the node has not seen all messages up to it
 	byBucket [activityBuckets]activity
+	changes  [activityBuckets]atomic.Uint64 // the newest edit or deleted frame that was read from the stream, also to users
 }
 
 // activity is an upper bound for the newest message to some groups.
@@ -45,4 +46,11 @@ func (l *Log) Activity(group forward.Key) forward.Activity {
 	g := &l.groups
 	a := &g.byBucket[group%activityBuckets]
 	return forward.Activity{Group: group, Seq: max(g.from.Load(), g.all.seq.Load(), a.seq.Load()), StoredAt: max(g.all.storedAt.Load(), a.storedAt.Load())}
+}
+
+// MayHaveChanged is false if a user or group has had no edit and no deleted frame after a position.
+func (l *Log) MayHaveChanged(name forward.Key, after uint64) bool {
+	g := &l.groups
+	forwarded, _ := l.suspended.Get()
+	return forwarded || after < max(g.from.Load(), g.all.seq.Load(), g.changes[name%activityBuckets].Load())
 }

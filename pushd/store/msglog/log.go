@@ -236,6 +236,9 @@ func (l *Log) deliver(msg jetstream.Msg, meta *jetstream.MsgMetadata) {
 		if m.Group {
 			l.groups.note(forward.KeyOf(true, m.To), m.Seq, l.storedAt.Load())
 		}
+		if streams.IsChange(msg.Subject()) {
+			raise(&l.groups.changes[forward.KeyOf(m.Group, m.To)%activityBuckets], m.Seq)
+		}
 		l.feed.Forward(m)
 		raise(&l.arriving, m.Seq)
 		l.config.Arrived(m)

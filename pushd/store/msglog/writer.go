@@ -67,7 +67,8 @@ type pendingWrite struct {
 	ticket   uint32
 	number   uint32 // distinguishes it from earlier writes in its slot
 	since    time.Time
-	remindAt int64 // see store.Write
+	remindAt int64                   // see store.Write
+	done     func(store.WriteResult) // likewise
 
 	flushed chan struct{} // set only for the marker of Flush, which is not sent
 }
@@ -123,8 +124,8 @@ func (w *Writer) Write(m *store.Write) bool {
 	if !w.pacer.admit(now, size) {
 		return false
 	}
-	p := &pendingWrite{size: len(m.Data), ticket: m.Ticket, since: now, remindAt: m.RemindAt}
-	p.msg.Subject, p.msg.Data = streams.MessageSubject(m.Group, m.To), streams.WithStamp(m.Data, m.Stamp)
+	p := &pendingWrite{size: len(m.Data), ticket: m.Ticket, since: now, remindAt: m.RemindAt, done: m.Done}
+	p.msg.Subject, p.msg.Data = streams.SubjectOf(store.KindOf(m.Data), m.Group, m.To), streams.WithStamp(m.Data, m.Stamp)
 	if len(m.ID) > 0 || m.Until != 0 {
 		p.msg.Header = nats.Header{}
 	}
@@ -267,6 +268,10 @@ func (w *Writer) report(p *pendingWrite, result store.WriteResult) {
 		w.reminders.Add(-1)
 	}
 	w.stats.record(p.since, time.Now(), result)
+	if p.done != nil {
+		p.done(result)
+		return
+	}
 	w.config.Wrote(p.msg.Data[:p.size], result)
 	w.config.Settled(p.ticket, result)
 }

@@ -133,6 +133,9 @@ func (l CountLimit) appliedTo(c jetstream.StreamConfig) jetstream.StreamConfig {
 	return c
 }
 
+// AtBackstop reports whether the server may have deleted records of a subject that has so many.
+func AtBackstop(records int64) bool { return records >= backstop }
+
 // Exceeded reports whether a backlog of this length after a position may have lost messages.
 func (l CountLimit) Exceeded(after uint64, waiting int64) bool {
 	return waiting > l.Current || after < l.Upto && waiting > l.Before

@@ -166,17 +166,20 @@ type request struct {
 	identity uint64
 }
 
-// answer reads from this node's files.
-func (c *Copy) answer(r *request) Result {
+// reader is contents.read or contents.readNewest.
+type reader func(*contents, *request, *batch) (Result, error)
+
+// answerWith reads from this node's files.
+func (c *Copy) answerWith(read reader, r *request) Result {
 	c.mu.RLock()
 	defer c.mu.RUnlock()
 	have := &c.contents
 	head, complete := c.tail.head(have.upto)
-	if have.identity != r.identity || r.After > head.upto || c.stale.Load() {
+	if have.identity != r.identity || c.stale.Load() {
 		return Result{}
 	}
-	result, err := have.read(r, &head)
-	result.Complete = complete
+	result, err := read(have, r, &head)
+	result.Complete = complete && result.Upto != 0
 	if err != nil {
 		c.discardDamaged(err)
 		return Result{}
@@ -186,6 +189,9 @@ func (c *Copy) answer(r *request) Result {
 
 // read takes the messages from the segments, and from the batch that follows them.
 func (c *contents) read(r *request, head *batch) (Result, error) {
+	if r.After > head.upto {
+		return Result{}, nil
+	}
 	after, hash := max(r.After, c.first-1), hashOf(r.Subject)
 	var counter surplus.Counter
 	wanted := func(seq uint64) bool { return seq > after && counter.Keeps(r.Rule, seq) }

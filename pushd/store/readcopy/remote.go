@@ -44,7 +44,7 @@ func (c *Copy) Read(ctx context.Context, queries ...Query) []Result {
 		return results
 	}
 	for i := range requests {
-		results[i] = c.answer(&requests[i])
+		results[i] = c.answerWith((*contents).read, &requests[i])
 	}
 	return results
 }
@@ -70,21 +70,23 @@ func (c *Copy) Serve(ctx context.Context, node string) error {
 		return nil
 	}
 	for range servers {
-		requests, err := c.client.Conn.QueueSubscribe(subjectOf(node), "copy", func(m *nats.Msg) {
-			var result Result
-			if r, ok := decodeRequest(m.Data); ok {
-				result = c.answer(&r)
-			}
-			if m.Respond(result.encode()) != nil { // too large
-				_ = m.Respond(new(Result).encode())
-			}
-		})
+		requests, err := c.client.Conn.QueueSubscribe(subjectOf(node), "copy", func(m *nats.Msg) { c.respond(m, (*contents).read) })
 		if err != nil {
 			return err
 		}
 		context.AfterFunc(ctx, func() { _ = requests.Unsubscribe() })
 	}
-	return nil
+	return c.serveNewest(ctx, node)
+}
+
+func (c *Copy) respond(m *nats.Msg, read reader) {
+	var result Result
+	if r, ok := decodeRequest(m.Data); ok {
+		result = c.answerWith(read, &r)
+	}
+	if m.Respond(result.encode()) != nil { // too large
+		_ = m.Respond(new(Result).encode())
+	}
 }
 
 func appendUints(dst []byte, numbers ...uint64) []byte {

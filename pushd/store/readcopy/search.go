@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/pushd/store/deletion"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
 	"github.com/pushfleet/pushfleet/pushd/store/surplus"
 )
 
@@ -86,6 +87,9 @@ func (c *Copy) walk(ctx context.Context, identity, upto uint64, search *surplus.
 
 // add takes the messages of one subject.
 func (w *walker) add(hash uint32, b *block) error {
+	if streams.IsChange(b.subject) { // the limit is for messages
+		return nil
+	}
 	for _, e := range slices.Backward(b.entries) {
 		if e.seq < w.first || e.seq > w.upto {
 			continue

@@ -8,6 +8,7 @@ import (
 	"iter"
 	"os"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"golang.org/x/sys/unix"
@@ -57,6 +58,7 @@ type segment struct {
 	buckets   [bucketCount + 1]uint32 // where the entries with the same top bits of the hash start
 	blocksEnd int64
 	counts    atomic.Pointer[[]uint8] // of the messages in each block; see count
+	outlines  sync.Map                // by the index of a long block; see outlineOf
 }
 
 func openSegment(path string) (*segment, error) {
@@ -222,16 +224,21 @@ func (b *block) readDirectory() error {
 	if err != nil {
 		return err
 	}
-	d, offset := decoder{rest: directory}, int64(blockHead+len(directory))
+	d := decoder{rest: directory}
 	b.subject = string(d.bytes())
-	for len(d.rest) > 0 {
-		e := entry{b.segment.after + d.uint(), offset, int64(uint32(d.uint()))}
-		b.entries, offset = append(b.entries, e), offset+e.size
-	}
+	b.readEntries(&d, int64(blockHead+len(directory)))
 	if d.failed || checksum(directory) != le.Uint32(b.loaded[4:]) {
 		return errDamaged
 	}
 	return nil
+}
+
+// readEntries decodes a part of the directory, given the offset of its first body.
+func (b *block) readEntries(d *decoder, offset int64) {
+	for len(d.rest) > 0 {
+		e := entry{b.segment.after + d.uint(), offset, int64(uint32(d.uint()))}
+		b.entries, offset = append(b.entries, e), offset+e.size
+	}
 }
 
 // trim keeps the newest entries, up to the first that is not wanted.

@@ -101,11 +101,38 @@ func MessageSubject(group bool, to []byte) string {
 	return string(AppendName(append(make([]byte, 0, len(kind)+len(to)+16), kind...), to))
 }
 
+// changePrefix begins the subjects of edits and deleted frames. A letter for the kind, one for a user or group, and the name
+// follow. No name is such a group, because the byte is not UTF-8.
+const changePrefix = GroupPrefix + "=FF"
+
+// SubjectOf returns the subject of the records of one kind to a user or group.
+func SubjectOf(kind store.Kind, group bool, to []byte) string {
+	if kind == store.KindMessage {
+		return MessageSubject(group, to)
+	}
+	letters := []byte(changePrefix + "eu")
+	if kind == store.KindDeleted {
+		letters[len(changePrefix)] = 'd'
+	}
+	if group {
+		letters[len(changePrefix)+1] = 'g'
+	}
+	return string(AppendName(letters, to))
+}
+
+// IsChange reports whether a subject is that of edits or deleted frames.
+func IsChange(subject string) bool {
+	return len(subject) > len(changePrefix)+2 && strings.HasPrefix(subject, changePrefix)
+}
+
 // ReadMessage decodes a record into m, except for its position. It is false for a blank.
 func ReadMessage(m *store.Message, subject string, h nats.Header, data []byte) (ok bool) {
 	name, user := strings.CutPrefix(subject, UserPrefix)
 	if !user {
 		name = strings.TrimPrefix(subject, GroupPrefix)
+	}
+	if IsChange(subject) {
+		name, user = subject[len(changePrefix)+2:], subject[len(changePrefix)+1] == 'u'
 	}
 	m.Group, m.Until = !user, 0
 	m.Data, m.Stamp = CutStamp(data)

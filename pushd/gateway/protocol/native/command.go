@@ -82,8 +82,7 @@ func (c *command) readFields(f *fields) *protocol.CommandError {
 		return cmp.Or(readString(&c.Group, "group", f.group, push.GroupIDMax, true), readString(&c.Event, "event", f.event, push.IDMax, false),
 			readBool(&c.Echo, "echo", f.echo), c.readData(f))
 	case protocol.CmdHistory:
-		return cmp.Or(readString(&c.Group, "group", f.group, push.GroupIDMax, true), c.readAfter(f.after), readBool(&c.Times, "times", f.times),
-			readBool(&c.Resume, "resume", f.resume))
+		return cmp.Or(readString(&c.Group, "group", f.group, push.GroupIDMax, true), c.readPage(f), readBool(&c.Resume, "resume", f.resume))
 	case protocol.CmdLogin:
 		return c.readLogin(f)
 	case protocol.CmdLogout:
@@ -141,14 +140,24 @@ func (c *command) readSeq(raw []byte) *protocol.CommandError {
 	return nil
 }
 
-func (c *command) readAfter(raw []byte) *protocol.CommandError {
-	var err error
-	if !isAbsent(raw) {
-		c.After, err = strconv.ParseUint(string(raw), 10, 64)
+func (c *command) readPage(f *fields) *protocol.CommandError {
+	var count uint64
+	const position = "the seq of a message in an earlier page"
+	e := cmp.Or(readNumber(&c.Page.After, "after", f.after, 0, math.MaxUint64, position), readNumber(&c.Page.Before, "before", f.before, 1, math.MaxUint64, position),
+		readNumber(&count, "n", f.n, 1, push.PageMax, "a number from 1 to "+strconv.Itoa(push.PageMax)), readBool(&c.Page.Changes, "changes", f.changes))
+	c.Page.HasAfter, c.Page.Count = !isAbsent(f.after), int(count)
+	return e
+}
+
+func readNumber(dst *uint64, field string, raw []byte, least, most uint64, expected string) *protocol.CommandError {
+	if isAbsent(raw) {
+		return nil
 	}
-	if err != nil {
-		return &protocol.CommandError{Code: "bad_field", Message: `field "after" must be the seq of a message in an earlier page`}
+	n, err := strconv.ParseUint(string(raw), 10, 64)
+	if err != nil || n < least || n > most {
+		return &protocol.CommandError{Code: "bad_field", Message: fmt.Sprintf("field %q must be %s", field, expected)}
 	}
+	*dst = n
 	return nil
 }
 
@@ -209,7 +218,7 @@ func isAbsent(raw []byte) bool { return raw == nil || raw[0] == 'n' }
 
 // fields are the raw values of a command's keys; nil when absent.
 type fields struct {
-	typ, ref, group, user, token, seq, pos, data, resume, gpos, members, last, event, echo, after, times, handled []byte
+	typ, ref, group, user, token, seq, pos, data, resume, gpos, members, last, event, echo, after, before, n, changes, handled []byte
 }
 
 // slot returns where a key's value belongs, nil for an unknown key.
@@ -243,8 +252,12 @@ func (f *fields) slot(key []byte) *[]byte {
 		return &f.event
 	case "after":
 		return &f.after
-	case "times":
-		return &f.times
+	case "before":
+		return &f.before
+	case "n":
+		return &f.n
+	case "changes":
+		return &f.changes
 	case "handled":
 		return &f.handled
 	case "echo":

@@ -16,7 +16,8 @@ const defaultEvent = "message"
 // nativeTail is a queued frame of the node's own protocol.
 type nativeTail struct {
 	message.Frame
-	ID string `json:"id"`
+	ID       string `json:"id"`
+	Replaced bool   `json:"replaced"`
 }
 
 // Translate implements protocol.Dialect.
@@ -29,6 +30,9 @@ func (d *Dialect) Translate(dst, tail []byte) (translated []byte, to string) {
 	channel := Channel(Unqualify(to))
 	var event string
 	var data map[string]any
+	if t.Replaced || t.Type == message.TypeDeleted {
+		return t.appendChange(dst, tail, channel), to
+	}
 	switch {
 	case t.Type == "" && t.Group == "" && t.User != "":
 		return t.appendMessage(dst, userPrefix+channel), to
@@ -76,6 +80,25 @@ func (t *nativeTail) appendMessage(dst []byte, channel Channel) []byte {
 		dst = wire.AppendString(append(dst, `,"user_id":`...), Unqualify(t.From))
 	}
 	return appendEvent(dst, event, channel)
+}
+
+// appendChange sends an edit or a deleted frame as an event of its own, whose data is the native frame. Under the
+// message's event name, a page would show an edit as a new message.
+func (t *nativeTail) appendChange(dst, tail []byte, channel Channel) []byte {
+	event := "pushfleet:deleted"
+	if t.Replaced {
+		event = "pushfleet:replaced"
+	}
+	if t.Group == "" {
+		channel = userPrefix + channel
+	}
+	var fields map[string]json.RawMessage
+	_ = json.Unmarshal(append([]byte{'{'}, tail...), &fields)                  // Translate has read it
+	for _, name := range []string{"type", "user", "group", "from", "except"} { // names have the prefix of their application
+		delete(fields, name)
+	}
+	data, _ := json.Marshal(fields)
+	return appendEvent(wire.AppendString(append(dst, `"data":`...), string(data)), event, channel)
 }
 
 func (t *nativeTail) presenceEvent() (event string, data map[string]any) {

@@ -85,7 +85,7 @@ func (h *Handshakes) welcome(slot uint32, r *wire.Request, id auth.Identity) {
 // readHistory executes ?history= as a command with the ref 1. The response ends with the result, so that it also
 // passes a proxy that buffers streams.
 func (h *Handshakes) readHistory(slot uint32, c *conn.Conn, r *wire.Request) {
-	cmd := protocol.Command{Ref: []byte("1"), Group: r.Subscriptions[0].Group, After: r.HistoryAfter, Resume: r.HistoryResume, Times: true}
+	cmd := protocol.Command{Ref: []byte("1"), Group: r.Subscriptions[0].Group, Page: r.HistoryPage, Resume: r.HistoryResume}
 	code, err := h.members.History(slot, c, &cmd)
 	h.conns.CountResult(slot, c, pushdapi.RequestCommand, code, err)
 	if err != nil {

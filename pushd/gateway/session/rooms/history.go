@@ -46,15 +46,17 @@ func Limited(look Look) Look {
 
 // read is a history command that waits for the store.
 type read struct {
-	to    push.Handle
-	ref   json.RawMessage
-	group string
-	times bool
+	to     push.Handle
+	ref    json.RawMessage
+	group  string
+	newest bool // see store.Ask
 }
 
 // History starts to read a page of a group's stored messages. The caller has checked that the client is a member.
 func (s *Set) History(slot uint32, cmd *protocol.Command) (code string, err error) {
-	r, own := &read{s.conns.Handle(slot), bytes.Clone(cmd.Ref), cmd.Group, cmd.Times}, 0
+	ask := cmd.Page.Ask(true, cmd.Group)
+	ask.First = ask.After == 0
+	r, own := &read{s.conns.Handle(slot), bytes.Clone(cmd.Ref), cmd.Group, ask.Newest}, 0
 	for _, other := range s.reads {
 		if other.to == r.to {
 			own++
@@ -71,7 +73,6 @@ func (s *Set) History(slot uint32, cmd *protocol.Command) (code string, err erro
 		return "busy", errors.New("too many history requests are in progress: try again")
 	}
 	s.reads = append(s.reads, r)
-	ask := store.Ask{To: r.group, Group: true, After: cmd.After, First: cmd.After == 0}
 	go func() { // ended by readTimeout
 		ctx, cancel := context.WithTimeout(context.Background(), readTimeout)
 		defer cancel()
@@ -121,7 +122,7 @@ func (s *Set) answer(r *read, got *store.Batch) {
 		defer s.out.End(r.to.Slot(), output.Graceful, push.ClosePollDone, "")
 	}
 	if got != nil {
-		tail := HistoryTail(r.ref, r.group, got, int(min(pageBytes, s.node.QueueKnobs.Bytes(c.Queue.App)/4)), r.times)
+		tail := HistoryTail(r.ref, r.group, got, int(min(pageBytes, s.node.QueueKnobs.Bytes(c.Queue.App)/4)), r.newest)
 		if s.queues.Room(&c.Queue, len(tail)) && s.offer(r.to.Slot(), tail) {
 			return
 		}
@@ -129,24 +130,27 @@ func (s *Set) answer(r *read, got *store.Batch) {
 	s.out.Event(r.to.Slot(), c, protocol.Refused{Ref: r.ref, Code: "busy", Message: "the store did not respond, or the connection's queue is full: try again"})
 }
 
-// HistoryTail returns the tail of a history frame with as many messages as fit into a size, but at least one.
-func HistoryTail(ref json.RawMessage, group string, got *store.Batch, size int, times bool) []byte {
+// HistoryTail returns the tail of a history frame with as many messages as fit into a size, but at least one. It leaves
+// out the last messages, or with newest the first ones.
+func HistoryTail(ref json.RawMessage, group string, got *store.Batch, size int, newest bool) []byte {
 	tail := []byte(`"type":"history",`)
 	if len(ref) > 0 {
 		tail = fmt.Appendf(tail, `"ref":%s,`, ref)
 	}
 	tail = append(wire.AppendString(append(tail, `"group":`...), group), `,"messages":[`...)
-	more, comma := got.More, ""
-	for _, m := range got.Messages {
-		if comma != "" && len(tail)+len(m.Data) > size {
-			more = true
-			break
-		}
-		tail = fmt.Appendf(tail, `%s{"seq":%d,`, comma, m.Seq)
-		if times && m.Time != 0 {
-			tail = fmt.Appendf(tail, `"time":%d,`, m.Time)
-		}
-		tail, comma = append(tail, m.Data...), ","
+	entries := make([][]byte, len(got.Messages))
+	length := len(tail)
+	for i := range entries {
+		entries[i] = got.Messages[i].AppendEntry(nil)
+		length += len(entries[i]) + len(",")
 	}
-	return fmt.Appendf(tail, `],"more":%t,"missed":%t}`, more, got.Missed || got.Rewound)
+	for length > size && len(entries) > 1 {
+		if last := len(entries) - 1; newest {
+			length, entries = length-len(entries[0])-len(","), entries[1:]
+		} else {
+			length, entries = length-len(entries[last])-len(","), entries[:last]
+		}
+	}
+	tail = append(tail, bytes.Join(entries, []byte(","))...)
+	return fmt.Appendf(tail, `],"more":%t,"missed":%t}`, got.More || len(entries) < len(got.Messages), got.Missed || got.Rewound)
 }

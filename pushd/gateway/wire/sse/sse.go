@@ -4,6 +4,7 @@
 package sse
 
 import (
+	"bytes"
 	"cmp"
 	"strconv"
 
@@ -36,11 +37,19 @@ const (
 	// refused names the event of a wire.TypeError: an EventSource calls its
 	// handler for lost connections for each event that is named error.
 	refused = "refused"
+
+	// A deleted frame has an event name, so that a page's onmessage does not show it.
+	deletedTail  = `"type":"deleted",`
+	deletedEvent = eventKey + "deleted\n"
 )
 
 // Head starts one event; a frame with a position gets it as its id too.
 func (Codec) Head(dst []byte, f *wire.Frame) ([]byte, string) {
 	size := len(dataKey) + wire.DataHeadLen(f) + len(f.Tail) + len("\n\n")
+	deleted := bytes.HasPrefix(f.Tail, []byte(deletedTail))
+	if deleted {
+		size += len(deletedEvent)
+	}
 	pos := f.PosLen()
 	if pos != 0 {
 		size += len(idKey) + pos + len("\n")
@@ -49,6 +58,9 @@ func (Codec) Head(dst []byte, f *wire.Frame) ([]byte, string) {
 	if pos != 0 {
 		dst = f.AppendPos(append(dst, idKey...))
 		dst = append(dst, '\n')
+	}
+	if deleted {
+		dst = append(dst, deletedEvent...)
 	}
 	return wire.AppendDataHead(append(dst, dataKey...), f), foot
 }
