@@ -43,6 +43,11 @@ type Message struct {
 	StoreSeq uint64 `json:"store_seq,omitempty"`
 	// Time is when the store accepted a stored message, in milliseconds since 1970. It is 0 for other messages.
 	Time int64 `json:"time,omitempty"`
+
+	// Replaced marks a new version of the stored message with this ID, StoreSeq and Time. The client may never have had
+	// that message. Edited is when the store accepted this version.
+	Replaced bool  `json:"replaced,omitempty"`
+	Edited   int64 `json:"edited,omitempty"`
 }
 
 // Gap tells that messages are missing: fetch anew what they would have told.
@@ -88,6 +93,9 @@ type Options struct {
 	OnMessage  func(context.Context, Message) error
 	OnGap      func(context.Context, Gap) error
 	OnPresence func(context.Context, Presence) error
+	// OnDelete is called, in order with the messages, when a back end has deleted some. A client that was offline gets the
+	// call when it resumes.
+	OnDelete func(context.Context, Deletion) error
 
 	// Concurrent gives each subscription, and the three handlers above, a goroutine and a queue of their own. A hanging
 	// handler then holds up only its own later messages, and the acknowledgements. If 1,000 frames wait for a handler that

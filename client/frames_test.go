@@ -16,7 +16,10 @@ func TestServerFrames(t *testing.T) {
 		case kind == "":
 			want = append(want, Message{Data: []byte(f.Raw("data")), User: f.Text("user"), Group: f.Text("group"), ID: f.Text("id"),
 				Event: f.Text("event"), From: f.Text("from"), Retained: f.Raw("retained") == "true",
-				StoreSeq: uint64(f.Int("store_seq")), Time: int64(f.Int("time"))})
+				StoreSeq: uint64(f.Int("store_seq")), Time: int64(f.Int("time")), Replaced: f.Raw("replaced") == "true", Edited: int64(f.Int("edited"))})
+		case kind == "deleted":
+			want = append(want, Deletion{User: f.Text("user"), Group: f.Text("group"), ID: f.Text("id"), StoreSeq: uint64(f.Int("store_seq")),
+				Time: int64(f.Int("time")), All: f.Raw("all") == "true", Upto: int64(f.Int("upto"))})
 		case kind == "gap" && f.Text("group") == "":
 			want = append(want, Gap{Reason: f.Text("reason"), Count: f.Int("count")})
 		case kind == "gap" && f.Text("reason") == "replay":
@@ -30,6 +33,10 @@ func TestServerFrames(t *testing.T) {
 		o := Options{
 			OnMessage: func(_ context.Context, m Message) error {
 				got = append(got, m)
+				return nil
+			},
+			OnDelete: func(_ context.Context, d Deletion) error {
+				got = append(got, d)
 				return nil
 			},
 			OnGap: func(_ context.Context, g Gap) error {

@@ -61,7 +61,7 @@ func (c *Client) handle(ctx context.Context, fail context.CancelCauseFunc) {
 	defer context.AfterFunc(ctx, func() { c.update(func() {}) })()
 	var running sync.WaitGroup
 	defer running.Wait()
-	handlers := &SubscriptionOptions{OnMessage: c.options.OnMessage, OnGap: c.options.OnGap, OnPresence: c.options.OnPresence}
+	handlers := &SubscriptionOptions{OnMessage: c.options.OnMessage, OnGap: c.options.OnGap, OnPresence: c.options.OnPresence, OnDelete: c.options.OnDelete}
 	own := &listener{handlers: handlers, call: func(ctx context.Context, j *job) (bool, error) { return true, handlers.call(ctx, j.frame) }}
 	for {
 		idle, ok := c.handOut(ctx, own)
@@ -138,6 +138,8 @@ func (o *SubscriptionOptions) call(ctx context.Context, f frame) error {
 	switch {
 	case f.Type == "" && o.OnMessage != nil:
 		return o.OnMessage(ctx, f.Message)
+	case f.Type == "deleted" && o.OnDelete != nil:
+		return o.OnDelete(ctx, f.deletion(f.Message))
 	case f.Type == "gap" && o.OnGap != nil:
 		return o.OnGap(ctx, f.Gap)
 	case (f.Type == "join" && !f.Update || f.Type == "leave") && o.OnPresence != nil:

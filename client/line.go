@@ -31,6 +31,7 @@ const (
 type frame struct {
 	Message
 	Gap
+	change
 	Type    string   `json:"type"`
 	Pos     string   `json:"pos"`
 	GPos    string   `json:"gpos"`
@@ -88,11 +89,14 @@ type command struct {
 	Token   string          `json:"token,omitempty"`
 	Pos     string          `json:"pos,omitempty"`
 	After   uint64          `json:"after,omitempty"`
+	Before  uint64          `json:"before,omitempty"`
+	N       *int            `json:"n,omitempty"`
 	Data    json.RawMessage `json:"data,omitempty"`
 
 	KeepFollowed bool `json:"keep_followed,omitempty"`
 	Last         bool `json:"last,omitempty"`
 	Times        bool `json:"times,omitempty"`
+	Changes      bool `json:"changes,omitempty"`
 
 	Handled []int64 `json:"handled,omitempty"`
 

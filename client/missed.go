@@ -34,7 +34,7 @@ func (s *Subscription) checkMissed(after uint64) {
 		}
 		soon, cancel := context.WithTimeout(ctx, fillWait)
 		defer cancel()
-		page, err := s.readPage(soon, command{After: after, Resume: true})
+		page, err := s.readPage(soon, command{After: after, Resume: true, Changes: true})
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -48,7 +48,7 @@ func (s *Subscription) checkMissed(after uint64) {
 
 func (f *filler) message(ctx context.Context, m Message) error {
 	// The time tells a duplicate from a new message in a store that was set back.
-	if m.StoreSeq != 0 && m.StoreSeq <= f.last.StoreSeq && m.Time <= f.last.Time {
+	if !m.Replaced && m.StoreSeq != 0 && m.StoreSeq <= f.last.StoreSeq && m.Time <= f.last.Time {
 		return nil
 	}
 	return f.options.OnMessage(ctx, m)
@@ -73,7 +73,7 @@ func (f *filler) gap(ctx context.Context, gap Gap) error {
 func (f *filler) fill(ctx context.Context) error {
 	for more := true; more; {
 		soon, cancel := context.WithTimeout(ctx, fillWait)
-		page, err := f.subscription.readPage(soon, command{After: f.after, Resume: true})
+		page, err := f.subscription.readPage(soon, command{After: f.after, Resume: true, Changes: true})
 		cancel()
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -84,11 +84,14 @@ func (f *filler) fill(ctx context.Context) error {
 				return ctx.Err()
 			}
 			if !f.subscription.client.isOwn(entry) {
-				if err := f.options.OnMessage(ctx, entry.Message); err != nil {
+				if err := f.options.deliver(ctx, entry); err != nil {
 					return err
 				}
 			}
-			f.after, f.last = entry.Seq, entry.Message
+			f.after = entry.Seq
+			if !entry.Replaced && !entry.isDeletion() {
+				f.last = entry.Message
+			}
 		}
 		more = page.More
 	}

@@ -44,51 +44,6 @@ func (s *Subscription) Publish(ctx context.Context, event string, data any) erro
 	return s.client.call(ctx, command{Type: "publish", Group: s.group.name, Event: event}, data)
 }
 
-// StoredMessage is a message with its position in the store.
-type StoredMessage struct {
-	Message
-	Seq uint64 `json:"seq"`
-}
-
-// pageEntry is a StoredMessage as the node sends it.
-type pageEntry struct {
-	StoredMessage
-	Except string `json:"except"`
-}
-
-// HistoryPage has stored messages of a group, oldest first.
-type HistoryPage struct {
-	Messages []StoredMessage
-	More     bool // ask again after the last Seq
-	Missed   bool // the store no longer has some of the messages after the position
-}
-
-// History fetches the group's stored messages after a Seq, or from the oldest if after is 0. The knob
-// groups.history must include the group.
-func (s *Subscription) History(ctx context.Context, after uint64) (HistoryPage, error) {
-	f, err := s.history(ctx, command{After: after})
-	page := HistoryPage{More: f.More, Missed: f.Missed}
-	if err == nil {
-		page.Messages = make([]StoredMessage, 0, len(f.Messages))
-	}
-	for _, entry := range f.Messages {
-		page.Messages = append(page.Messages, entry.StoredMessage)
-	}
-	return page, err
-}
-
-func (s *Subscription) history(ctx context.Context, request command) (frame, error) {
-	if err := s.Ready(ctx); err != nil {
-		return frame{}, err
-	}
-	request.Type, request.Group, request.Times = "history", s.group.name, true
-	f, err := s.client.request(ctx, request)
-	for i := range f.Messages {
-		f.Messages[i].StoreSeq = f.Messages[i].Seq
-	}
-	return f, err
-}
-
 // wants returns what the subscriptions of a group need for a join. The newest token function counts. The caller holds
 // Client.mu.
 func (g *group) wants() (token func(context.Context) (string, error), members bool) {

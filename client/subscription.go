@@ -13,6 +13,7 @@ type SubscriptionOptions struct {
 	OnMessage  func(context.Context, Message) error
 	OnGap      func(context.Context, Gap) error
 	OnPresence func(context.Context, Presence) error
+	OnDelete   func(context.Context, Deletion) error
 	// OnMembers gets all members of a presence group, after the join and after each change.
 	OnMembers func(context.Context, Members) error
 
@@ -30,6 +31,8 @@ type SubscriptionOptions struct {
 	// OnGap is still called if other messages may be missing, or the history is incomplete. The knob groups.history must
 	// include the group.
 	History bool
+	// Newest is like History, but begins with only so many of the newest messages. HistoryBefore fetches the older ones.
+	Newest int
 }
 
 // Subscription is one subscriber's share of a group. Its methods may be called at any time, from handlers too.
@@ -79,7 +82,7 @@ func (c *Client) subscribe(name string, o SubscriptionOptions, gapFirst bool) *S
 	needsGap := gapFirst || pos != "" && pos != g.handed
 	s.behind = needsGap || stored != "" && stored != c.holding(c.newest)
 	switch {
-	case o.History && o.OnMessage != nil:
+	case (o.History || o.Newest > 0) && o.OnMessage != nil:
 		s.mergeHistory(needsGap)
 	case !s.behind:
 	case groupsSeq(stored) != 0 && o.OnMessage != nil:

@@ -28,6 +28,8 @@ type delivered struct {
 	id   string
 	seq  uint64
 	time int64
+	// The time of the latest edit that was delivered, and of the deletion. A deletion of all messages has no id and no seq.
+	edited, deleted int64
 }
 
 // restoredBefore reports whether a restore has stored a line again that is older than d. Such a line has a new position
@@ -39,15 +41,25 @@ func (d delivered) restoredBefore(line StoredMessage) bool {
 // mergeHistory wraps the handlers of a new subscription, and schedules a gap, which starts the first read.
 func (s *Subscription) mergeHistory(needsGap bool) {
 	s.merger = &merger{subscription: s, options: s.options, needsGap: needsGap}
-	s.options.OnMessage, s.options.OnGap = s.merger.deliver, nil
+	s.options.OnMessage, s.options.OnDelete, s.options.OnGap = s.merger.deliver, s.merger.delete, nil
 	s.behind = true
 	s.stored = historyPosition + "0" // until the history is handled, resuming from Pos gives a gap
 }
 
+// find returns what is known of the message with an ID, or else with a position. It may be nil.
+func (m *merger) find(id string, seq uint64) *delivered {
+	for i, d := range slices.Backward(m.recent) {
+		if d.id == id && (id != "" || d.seq == seq) {
+			return &m.recent[i]
+		}
+	}
+	return nil
+}
+
+// isRecent is false for a new message that has the ID of a deleted one.
 func (m *merger) isRecent(message Message) bool {
-	return slices.ContainsFunc(m.recent, func(d delivered) bool {
-		return d.id == message.ID && (d.id != "" || d.seq == message.StoreSeq)
-	})
+	d := m.find(message.ID, message.StoreSeq)
+	return d != nil && (message.ID != "" || message.StoreSeq != 0) && (d.deleted == 0 || message.Time != 0 && message.Time <= d.deleted)
 }
 
 func (m *merger) advance(to delivered) {
@@ -58,8 +70,12 @@ func (m *merger) advance(to delivered) {
 
 func (m *merger) deliver(ctx context.Context, message Message) error {
 	// The time tells a duplicate from a new message in a store that was set back.
-	earlier := message.StoreSeq != 0 && message.StoreSeq <= m.complete.seq && message.Time <= m.complete.time
-	if earlier || m.isRecent(message) {
+	repeated := message.StoreSeq != 0 && message.StoreSeq <= m.complete.seq && message.Time <= m.complete.time || m.isRecent(message)
+	if message.Replaced { // two edits can have the same time, and the later one counts
+		d := m.find(message.ID, 0)
+		repeated = d != nil && (message.Edited < d.edited || message.Time <= d.deleted)
+	}
+	if repeated {
 		return nil
 	}
 	err := m.options.OnMessage(ctx, message)
@@ -69,6 +85,27 @@ func (m *merger) deliver(ctx context.Context, message Message) error {
 	return err
 }
 
+func (m *merger) delete(ctx context.Context, d Deletion) error {
+	if m.options.OnDelete != nil {
+		if err := m.options.OnDelete(ctx, d); err != nil {
+			return err
+		}
+	}
+	m.note(delivered{id: d.ID, seq: d.StoreSeq, time: d.Time, deleted: d.Upto})
+	return nil
+}
+
+// deliverEntry skips the edits and deletions that the subscription has had, because a fill reads them again.
+func (m *merger) deliverEntry(ctx context.Context, e pageEntry) error {
+	switch d := m.find(e.ID, e.StoreSeq); {
+	case e.isDeletion() && (d == nil || e.Upto > max(d.deleted, d.time-1)):
+		return m.delete(ctx, e.deletion(e.Message))
+	case e.isDeletion() || e.Replaced && d != nil && e.Edited <= d.edited:
+		return nil
+	}
+	return m.deliver(ctx, e.Message)
+}
+
 func (m *merger) remember(message Message) {
 	if message.ID == "" && message.StoreSeq == 0 {
 		return
@@ -76,11 +113,23 @@ func (m *merger) remember(message Message) {
 	if message.StoreSeq != 0 && message.Time >= m.newest.time {
 		m.newest = delivered{seq: message.StoreSeq, time: message.Time}
 	}
-	m.recent = append(m.recent, delivered{message.ID, message.StoreSeq, message.Time})
+	m.note(delivered{id: message.ID, seq: message.StoreSeq, time: message.Time, edited: message.Edited})
+}
+
+func (m *merger) note(d delivered) {
+	m.recent = append(m.recent, d)
 	if len(m.recent) > seenMax {
 		m.advance(m.recent[0])
 		m.recent = m.recent[1:]
 	}
+}
+
+// readNext returns the page after the lines that were delivered. After the first load, it includes edits and deletions.
+func (m *merger) readNext(ctx context.Context) (frame, error) {
+	if !m.started && m.complete.seq == 0 && m.options.Newest > 0 {
+		return m.subscription.readNewest(ctx, m.options.Newest)
+	}
+	return m.subscription.readPage(ctx, command{After: m.complete.seq, Changes: m.started})
 }
 
 // catchUp delivers the history that is new, and passes the gap on unless the history is all that was missing.
@@ -91,7 +140,7 @@ func (m *merger) catchUp(ctx context.Context, gap frame) error {
 		missed = missed || gap.After == "" || m.options.OnPresence != nil
 	}
 	for more := true; more; {
-		page, err := m.subscription.readPage(ctx, command{After: m.complete.seq})
+		page, err := m.readNext(ctx)
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -106,15 +155,15 @@ func (m *merger) catchUp(ctx context.Context, gap frame) error {
 			if !m.started {
 				m.subscription.holdBefore(stored.Seq)
 			}
-			if m.started && newest.restoredBefore(stored.StoredMessage) {
+			if m.started && !stored.Replaced && !stored.isDeletion() && newest.restoredBefore(stored.StoredMessage) {
 				missed = true // the store may have lost newer lines
 			} else if m.started && m.subscription.client.isOwn(stored) { // the application has shown its own line already
 				m.remember(stored.Message)
-			} else if err := m.deliver(ctx, stored.Message); err != nil {
+			} else if err := m.deliverEntry(ctx, stored); err != nil {
 				m.needsGap = missed
 				return err
 			}
-			m.advance(delivered{seq: stored.Seq, time: stored.Time})
+			m.advance(delivered{seq: stored.Seq, time: stored.storedAt()})
 		}
 		more = page.More && !m.subscription.stopped()
 	}
@@ -131,7 +180,8 @@ func (m *merger) catchUp(ctx context.Context, gap frame) error {
 
 // lacksLines reports whether the store has deleted lines before they were delivered. It deletes the oldest lines first.
 func (m *merger) lacksLines(page frame) bool {
-	return page.Missed && (len(page.Messages) == 0 || !m.isRecent(page.Messages[0].Message))
+	oldest := slices.IndexFunc(page.Messages, func(e pageEntry) bool { return !e.Replaced && !e.isDeletion() })
+	return page.Missed && (oldest < 0 || !m.isRecent(page.Messages[oldest].Message))
 }
 
 // holdBefore makes Pos resume with a message of the first history load.

@@ -29,7 +29,7 @@ func commands() []app.Command {
 		conns.Kick, conns.Revoke, storage.Delete, storage.Erase, storage.Wipe,
 		linuxCommand("init"), setup.Join, setup.Invite, linuxCommand("readdress"), linuxCommand("backup"), linuxCommand("restore"), linuxCommand("recover"), fleet.Trust, fleet.Rotate, shards.Shards,
 		fleet.Apply, fleet.Config, fleet.Domain, fleet.Nodes, fleet.Keeper, fleet.Upgrade, fleet.Restart, fleet.Drain, fleet.Undrain, fleet.Rebalance,
-		message.Send, message.Broadcast, message.Job, message.Listen, message.Token,
+		message.Send, message.Broadcast, message.History, message.Job, message.Listen, message.Token,
 		diagnose.Pprof, linuxCommand("probe"),
 		linuxCommand("bench"), linuxCommand("tee"),
 		linuxCommand("doctor"), kubernetes.Kubernetes,

@@ -150,6 +150,25 @@ func (a *API) GroupMessages(ctx context.Context, group string, after uint64) (Me
 	return call[Messages](ctx, a, request{path: []string{"groups", group, "messages"}, query: afterSeq(after)})
 }
 
+// GroupMessagesBefore returns a group's last n stored messages before a Seq, or its newest n if before is 0. They come
+// oldest first. n is at most 1,000, and a page of large messages has fewer.
+func (a *API) GroupMessagesBefore(ctx context.Context, group string, before uint64, n int) (Messages, error) {
+	return call[Messages](ctx, a, request{path: []string{"groups", group, "messages"}, query: beforeSeq(before, n)})
+}
+
+// UserMessagesBefore is like GroupMessagesBefore, and includes the messages that the user has acknowledged.
+func (a *API) UserMessagesBefore(ctx context.Context, user string, before uint64, n int) (Messages, error) {
+	return call[Messages](ctx, a, request{path: []string{"users", user, "messages"}, query: beforeSeq(before, n)})
+}
+
+func beforeSeq(seq uint64, n int) url.Values {
+	query := url.Values{"n": {strconv.Itoa(n)}}
+	if seq != 0 {
+		query.Set("before", strconv.FormatUint(seq, 10))
+	}
+	return query
+}
+
 func afterSeq(seq uint64) url.Values {
 	if seq == 0 {
 		return nil
@@ -157,7 +176,7 @@ func afterSeq(seq uint64) url.Values {
 	return url.Values{"after": {strconv.FormatUint(seq, 10)}}
 }
 
-// Delete makes messages unreadable on all nodes, without a gap for clients.
+// Delete makes messages unreadable on all nodes, without a gap. Clients get a call of OnDelete.
 func (a *API) Delete(ctx context.Context, d Deletion) (Coverage, error) {
 	return call[Coverage](ctx, a, request{method: http.MethodPost, path: []string{"delete"}, body: d, names: []string{d.User, d.Group, d.Prefix, d.ID}})
 }

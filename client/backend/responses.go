@@ -100,7 +100,7 @@ type Member struct {
 type Messages struct {
 	Count    int             `json:"count"` // of all messages after the requested Seq
 	Messages []StoredMessage `json:"messages"`
-	More     bool            `json:"more"`   // ask again after the last Seq
+	More     bool            `json:"more"`   // ask again after the last Seq; for a page before a Seq, before the first
 	Missed   bool            `json:"missed"` // some messages are no longer retained
 }
 
@@ -113,6 +113,10 @@ type StoredMessage struct {
 	Event string          `json:"event"`
 	From  string          `json:"from"`
 	Data  json.RawMessage `json:"data"`
+
+	Time     int64 `json:"time"` // when it was first stored, in milliseconds since 1970
+	Replaced bool  `json:"replaced"`
+	Edited   int64 `json:"edited"` // with Replaced: when it was last edited
 }
 
 // Job is a message that is sent at a limited rate.

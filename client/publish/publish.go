@@ -47,6 +47,9 @@ type Message struct {
 	AckTimeout  time.Duration // for a stored message to users: the back end gets the event unacked after this time
 	Retain      bool          // keep it as its group's last value for new subscribers; nil Data clears that value
 
+	// Replace changes the stored message with this ID, of one User or Group. The error has the code not_found if there is none.
+	Replace bool
+
 	// EventTime is when the event happened. The message counts as late if that is longer ago than the API token allows.
 	EventTime time.Time
 }
@@ -168,7 +171,7 @@ func (p *Publisher) Queue(ctx context.Context, m Message, done func(Result, erro
 	if p.made++; m.ID == "" {
 		m.ID = fmt.Sprintf("%s:%d", p.name, p.made)
 	}
-	p.waiting = append(p.waiting, &message{line: encode(m, data), id: m.ID, until: time.Now().Add(patience), store: m.Class == "stored", done: done})
+	p.waiting = append(p.waiting, &message{line: encode(m, data), id: m.ID, until: time.Now().Add(patience), store: m.Class == "stored" || m.Replace, done: done})
 	if p.idle == nil {
 		p.idle = make(chan struct{})
 		go p.run() // ends when nothing waits
@@ -212,15 +215,16 @@ func encode(m Message, data json.RawMessage) []byte {
 		TTL   string          `json:"ttl,omitempty"`
 		Key   string          `json:"key,omitempty"`
 
-		Groups []string `json:"groups,omitempty"`
-		Event  string   `json:"event,omitempty"`
-		From   string   `json:"from,omitempty"`
-		Except string   `json:"except,omitempty"`
-		Retain bool     `json:"retain,omitempty"`
+		Groups  []string `json:"groups,omitempty"`
+		Event   string   `json:"event,omitempty"`
+		From    string   `json:"from,omitempty"`
+		Except  string   `json:"except,omitempty"`
+		Retain  bool     `json:"retain,omitempty"`
+		Replace bool     `json:"replace,omitempty"`
 
 		AckTimeout float64 `json:"ack_timeout,omitempty"`
 		EventTime  int64   `json:"event_time,omitempty"`
-	}{m.User, m.Users, m.Group, data, m.ID, m.Class, ttl, m.Key, m.Groups, m.Event, m.From, m.Except, m.Retain, m.AckTimeout.Seconds(), millis(m.EventTime)})
+	}{m.User, m.Users, m.Group, data, m.ID, m.Class, ttl, m.Key, m.Groups, m.Event, m.From, m.Except, m.Retain, m.Replace, m.AckTimeout.Seconds(), millis(m.EventTime)})
 	if err != nil {
 		panic(err) // strings, and data that was encoded before
 	}

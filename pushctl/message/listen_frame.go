@@ -1,6 +1,7 @@
 package message
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"net/url"
@@ -31,6 +32,10 @@ type frame struct {
 	AfterMS int64           `json:"after_ms"`
 	Code    json.RawMessage `json:"code"` // a number in close, a word in error
 	Message string          `json:"message"`
+
+	Replaced bool   `json:"replaced"`
+	All      bool   `json:"all"`
+	StoreSeq uint64 `json:"store_seq"`
 }
 
 // closed says that a close frame came and what it held.
@@ -92,14 +97,14 @@ func (l *listener) show(f *frame, raw []byte) error {
 
 func frameText(f *frame) (string, table.Mark) {
 	switch f.Type {
-	case "":
-		head := strconv.Itoa(int(f.Seq))
+	case "", "deleted":
+		head := cmp.Or(f.Type, strconv.Itoa(int(f.Seq)))
 		for _, p := range [][2]string{{"group ", f.Group}, {"id ", f.ID}} {
 			if p[1] != "" {
 				head += "  " + p[0] + p[1]
 			}
 		}
-		return head + "  " + string(f.Data), table.Plain
+		return head + contentText(f), table.Plain
 	case "hello":
 		return "hello  conn " + f.Conn + "  ping every " + units.Seconds(float64(f.PingMS)/1000), table.Faint
 	case "gap":
@@ -112,6 +117,20 @@ func frameText(f *frame) (string, table.Mark) {
 		return "error  " + string(f.Code) + " " + f.Message, table.Bad
 	}
 	return f.Type, table.Faint
+}
+
+func contentText(f *frame) string {
+	switch {
+	case f.Replaced:
+		return "  replaced  " + string(f.Data)
+	case f.Type == "":
+		return "  " + string(f.Data)
+	case f.All:
+		return "  all messages"
+	case f.ID == "":
+		return "  seq " + strconv.FormatUint(f.StoreSeq, 10)
+	}
+	return ""
 }
 
 func gapText(f *frame) string {

@@ -51,8 +51,9 @@ func Send(e *app.Env) *cli.Command {
 
   pushctl send u-88121 '{"text":"hello"}'
   pushctl send u-1 u-2 @offer.json --class volatile --ttl 10s
+  pushctl send --group room:7 --id m-1 --replace '"corrected"'
   date | pushctl send --group ops -`,
-		Flags: sendFlags(),
+		Flags: append(sendFlags(), &cli.BoolFlag{Name: "replace", Usage: "edit the stored message with this --id, of one user or group"}),
 		Action: func(c *cli.Context) error {
 			least := 2
 			if c.String("group") != "" {
@@ -66,7 +67,7 @@ func Send(e *app.Env) *cli.Command {
 			if c.String("group") != "" && len(users) > 0 {
 				return app.Usagef("send: give either users or --group, not both")
 			}
-			s := pushdapi.Send{Group: c.String("group")}
+			s := pushdapi.Send{Group: c.String("group"), Replace: c.Bool("replace")}
 			if len(users) == 1 {
 				s.User = users[0]
 			} else {
@@ -126,7 +127,7 @@ func publish(e *app.Env, c *cli.Context, s pushdapi.Send, data string,
 	if c.IsSet("rate") {
 		return startJob(o, c, nodes, s)
 	}
-	if len(nodes) > 1 && s.Class == push.ClassStored.String() { // each that has an inbox would store it
+	if len(nodes) > 1 && (s.Replace || s.Class == push.ClassStored.String()) { // each that has an inbox would store it
 		if i := slices.IndexFunc(nodes, func(n *pushdapi.Client) bool { s, err := n.Stats(c.Context); return err == nil && s.Inbox != nil }); i >= 0 {
 			nodes = nodes[i : i+1]
 		}

@@ -18,7 +18,7 @@ func Delete(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "delete", Category: "change", Usage: "delete one message, or all of a user, a group or a prefix",
 		UsageText: "pushctl delete (--user U | --group G | --prefix P) (--id ID | --seq N | --all)\npushctl delete (--users-file FILE | --groups-file FILE) (--id ID | --all)\npushctl delete (--user U | --group G) --ids-file FILE",
-		Description: `The messages leave the store, replay and last values at once, and cause no gap. "pushctl wipe" shows when their bytes are gone from the disks. This cannot be undone. The exit code is 3 if a node has not confirmed the deletion.
+		Description: `The messages leave the store, replay and last values at once, and cause no gap. Clients get a "deleted" frame. "pushctl wipe" shows when their bytes are gone from the disks. This cannot be undone. The exit code is 3 if a node has not confirmed the deletion.
 
 ` + app.NamesHelp + `
 

@@ -55,7 +55,7 @@ func Messages(user string, h *pushdapi.History, wide bool, st Style) []string {
 	}
 	lines := append([]string{st.Apply(Strong, Cut(units.Plural(h.Count, "message")+" for "+Safe(user), Columns))}, g.Lines(st.Columns(wide), st)...)
 	if h.More {
-		lines = append(lines, "", "showing the oldest messages; for more: GET /v1/users/USER/messages?after=SEQ")
+		lines = append(lines, "", "showing the oldest messages; for more: pushctl history --user USER --after SEQ")
 	}
 	if h.Parked > 0 {
 		lines = append(append(lines, ""), Wrap(parkedNote(user, h.Parked), "  ", Columns)...)

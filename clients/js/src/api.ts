@@ -35,6 +35,23 @@ export interface Message {
   storeSeq?: number;
   /** When the store accepted a stored message, in milliseconds since 1970. Other messages have no time. */
   time?: number;
+  /** This is a new version of the stored message with this `id`, `storeSeq` and `time`. The client may never have had that message. */
+  replaced?: boolean;
+  /** When the store accepted that version. */
+  edited?: number;
+}
+
+/** A back end has deleted one message, or `all` messages, of a user or group. The client may never have had them. */
+export interface Deletion {
+  user?: string;
+  group?: string;
+  id?: string;
+  /** These two are those of a message without an `id`. */
+  storeSeq?: number;
+  time?: number;
+  all?: boolean;
+  /** When the messages were deleted, in milliseconds since 1970. A message with a later `time` stays. */
+  upto: number;
 }
 
 /** Messages are missing: fetch anew what they would have told. */
@@ -91,6 +108,8 @@ export interface Options {
   onMessage(message: Message): unknown;
   onGap?(gap: Gap): unknown;
   onPresence?(presence: Presence): unknown;
+  /** Called in order with the messages. A client that was offline gets the call when it resumes. */
+  onDelete?(deletion: Deletion): unknown;
   /**
    * Receives the errors that belong to no call or that the client retries, such as a refused login, a group
    * that was not joined, or a token that could not be renewed. The default is `console.error`.
@@ -119,7 +138,7 @@ export interface Options {
 }
 
 /** The handlers of a subscription. They run one at a time with the connection's handlers, unless it is `concurrent`. */
-export interface SubscriptionOptions extends Partial<Pick<Options, "onMessage" | "onGap" | "onPresence">> {
+export interface SubscriptionOptions extends Partial<Pick<Options, "onMessage" | "onGap" | "onPresence" | "onDelete">> {
   /** Where to resume: the `pos` of an earlier subscription to the same group. An open connection reconnects for it. */
   pos?: string;
 }

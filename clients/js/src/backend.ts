@@ -163,7 +163,9 @@ export interface Members extends Coverage { count: number; members: { user: stri
 export interface Moved extends Coverage { connections: number; refused?: string }
 export interface Followed extends Coverage { groups: string[] }
 export interface Kicked extends Coverage { kicked: number }
-export interface Messages { count: number; messages: { seq: number; id?: string; user?: string; group?: string; event?: string; from?: string; data: unknown }[]; more?: boolean; missed?: boolean }
+export interface Messages { count: number; messages: { seq: number; id?: string; user?: string; group?: string; event?: string; from?: string; time?: number; replaced?: boolean; edited?: number; data: unknown }[]; more?: boolean; missed?: boolean }
+/** Without `after`, a page has the newest `n` messages, or the last `n` before a `seq`, and `more` says that there are older ones. `n` is at most 1,000. */
+export interface MessagesQuery { n?: number; before?: number; after?: number }
 export interface Backlog { users: number; waiting: number; bytes: number; parked: number; top: { user: string; waiting: number; bytes: number; oldest?: string; tries: number; parked: number }[] }
 /** One thing that happened to a message or a connection; see docs/reference/history.md. */
 export interface Step { at: string; event: string; id?: string; user?: string; group?: string; token?: string; class?: string; conn?: string; reason?: string; seq?: number; count?: number; age_seconds?: number }
@@ -189,9 +191,9 @@ export interface ServerApi {
   readonly follows: (user: string) => Promise<string[]>;
   readonly follow: (user: string, group: string) => Promise<string[] & Coverage>;
   readonly unfollow: (user: string, group: string) => Promise<string[] & Coverage>;
-  /** Returns the stored messages after a `seq` that the user has not acknowledged. */
-  readonly userMessages: (user: string, after?: number) => Promise<Messages>;
-  readonly groupMessages: (group: string, after?: number) => Promise<Messages>;
+  /** These two take a query, or the `seq` after which to begin. Without either, a user's list has the unacknowledged messages. */
+  readonly userMessages: (user: string, query?: MessagesQuery | number) => Promise<Messages>;
+  readonly groupMessages: (group: string, query?: MessagesQuery | number) => Promise<Messages>;
   /** Returns the unacknowledged stored messages, with the `n` users who have the most. */
   readonly backlog: (n?: number) => Promise<Backlog>;
   /** Returns what happened to the messages with an ID. */
@@ -199,7 +201,7 @@ export interface ServerApi {
   /** Returns what happened to a user's messages and connections. */
   readonly userHistory: (user: string) => Promise<History>;
   /** Sends a message to `rate` users a second: to `users`, `group` or `app`, or else to everybody who is connected. */
-  readonly startJob: (job: Omit<Message, "user" | "groups" | "retain" | "event_time"> & { app?: string; rate: number }) => Promise<Job>;
+  readonly startJob: (job: Omit<Message, "user" | "groups" | "retain" | "replace" | "event_time"> & { app?: string; rate: number }) => Promise<Job>;
   readonly jobs: () => Promise<Job[]>;
   readonly job: (id: string) => Promise<Job>;
   readonly changeJob: (id: string, change: { state?: "running" | "paused" | "cancelled"; rate?: number }) => Promise<Job>;
@@ -213,7 +215,7 @@ export interface ServerApi {
   readonly restoreTokens: (user: string) => Promise<Kicked>;
   /** Undoes `removeMember` for the user's earlier tokens. Unlike `addMember`, it adds no connection to the group. */
   readonly liftRemoval: (group: string, user: string) => Promise<Moved>;
-  /** Makes messages unreadable on all nodes, without a gap for clients. */
+  /** Makes messages unreadable on all nodes, without a gap. Clients get a call of `onDelete`. */
   readonly delete: (messages: Deletion) => Promise<Coverage>;
   /** Makes all data of up to 1,000 users unreadable, including the messages whose `from` is one of them, and refuses their earlier tokens. */
   readonly erase: (...users: string[]) => Promise<Erased>;
@@ -241,6 +243,8 @@ export type ReportingServerApi = ServerApi;
 const timeoutMs = 30_000; // of one request
 const reportsMax = 16; // that are forwarded at once
 const reportLengthMax = 1024;
+
+const pageOf = (query?: MessagesQuery | number): Record<string, number | undefined> => typeof query === "object" ? { ...query } : { after: query };
 
 /** Reports whether a request has failed before a node could have seen it. Node, Bun and Deno name the cause differently. */
 function neverSent(error: unknown): boolean {
@@ -332,8 +336,8 @@ export function serverApi(nodes: string | string[], options: Options = {}): Serv
     unfollow: (user, group) => follows("DELETE", "users", user, "groups", group),
     setFollow: (user, group, follow) => call(follow ? "PUT" : "DELETE", ["users", user, "groups", group]),
     followAll: (user, groups) => call("POST", ["users", user, "groups"], {}, { groups }),
-    userMessages: (user, after) => call("GET", ["users", user, "messages"], { after }),
-    groupMessages: (group, after) => call("GET", ["groups", group, "messages"], { after }),
+    userMessages: (user, query) => call("GET", ["users", user, "messages"], pageOf(query)),
+    groupMessages: (group, query) => call("GET", ["groups", group, "messages"], pageOf(query)),
     backlog: n => call("GET", ["inbox"], { n }),
     messageHistory: id => call("GET", ["messages", id]),
     userHistory: user => call("GET", ["users", user, "history"]),

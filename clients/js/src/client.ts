@@ -514,8 +514,8 @@ export function newClient(url: string, options: Partial<Options> & Extension): C
 
   async function hasMissed(group: string, after: number): Promise<boolean> {
     const { messages, missed } = await (send
-      ? ask({ type: "history", group, after, resume: true })
-      : askByRequest({ subscribe: group + "@", history: after, history_resume: 1 }));
+      ? ask({ type: "history", group, after, resume: true, changes: true })
+      : askByRequest({ subscribe: group + "@", history: after, history_resume: 1, history_changes: 1 }));
     return messages?.length !== 0 || !!missed;
   }
 

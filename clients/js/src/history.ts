@@ -9,16 +9,19 @@ const positional = /^(resume|last|lastEventId|ack|poll|subscribe|subscription_to
 /** A request of the connection, which supplies the address and the credentials. */
 export interface Template { fetch: typeof fetch; url: string; init?: RequestInit }
 
-export interface PageRequest { after?: number; resume?: boolean }
+export interface PageRequest { after?: number; before?: number; n?: number; resume?: boolean; changes?: boolean }
 
 /** A limit on connections can last, so this error is permanent. Retries would hold up the room's live messages. */
 const overLimit = (reason?: string): Frame => ({ code: "no_websocket", message: `the node refused a second connection for the history: ${reason}` });
 
 /** Always resolves, like the `history` command. The request ends with the template's signal. */
-export async function fetchPage({ fetch, url, init }: Template, group: string, token: string | null | undefined, { after = 0, resume }: PageRequest): Promise<Frame> {
+export async function fetchPage({ fetch, url, init }: Template, group: string, token: string | null | undefined, { after, before, n, resume, changes }: PageRequest): Promise<Frame> {
   const start = url.indexOf("?") + 1;
   const query = url.slice(start).split("&").filter(parameter => !positional.test(parameter));
-  query.push(`subscribe=${encodeURIComponent(group + "@")}`, `history=${after}`);
+  query.push(`subscribe=${encodeURIComponent(group + "@")}`, `history=${after ?? ((before ?? n) === undefined ? 0 : "newest")}`);
+  if (before !== undefined) query.push(`history_before=${before}`);
+  if (n !== undefined) query.push(`history_n=${n}`);
+  if (changes) query.push("history_changes=1");
   if (token) query.push(`subscription_token=${encodeURIComponent(`${group}@${token}`)}`);
   if (resume) query.push("history_resume=1");
 
@@ -30,6 +33,7 @@ export async function fetchPage({ fetch, url, init }: Template, group: string, t
   try {
     const response = await fetch(url.slice(0, start) + query.join("&"), { ...init, method: "GET", body: undefined, signal: request.signal });
     if (response.status === 429) answer = overLimit("HTTP 429");
+    if (response.status === 400) answer = { code: "bad_field", message: "the node refused the page: n must be 1 to 1000, and before and after must be the seq of a message" };
     await eachLine(response, line => {
       const frame = JSON.parse(line) as Frame;
       if (frame.ref) answer = frame;

@@ -1,6 +1,6 @@
 import { backoffMs } from "./backoff.js";
 import { rethrow, unhandled } from "./errors.js";
-import type { Gap, Message, Presence, SubscriptionOptions } from "./api.js";
+import type { Deletion, Gap, Message, Presence, SubscriptionOptions } from "./api.js";
 import type { Frame, Tell } from "./lines.js";
 import { concernsInbox, coversStore, holdUser } from "./position.js";
 
@@ -243,6 +243,7 @@ function call(handlers: SubscriptionOptions, frame: Frame): unknown {
   switch (frame.type) {
     case undefined: return handlers.onMessage?.(frame as Message);
     case "gap": return handlers.onGap?.(frame as Gap);
+    case "deleted": return handlers.onDelete?.(frame as Deletion);
     case "join": case "leave": return handlers.onPresence?.(frame as Presence);
   }
   return undefined;

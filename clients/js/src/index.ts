@@ -1,7 +1,7 @@
 import type { Connection, Options } from "./api.js";
 import { newClient } from "./client.js";
 
-export type { Connection, Gap, Message, Options, Presence, PushError, SocketClass, State, Subscription, SubscriptionOptions, Why } from "./api.js";
+export type { Connection, Deletion, Gap, Message, Options, Presence, PushError, SocketClass, State, Subscription, SubscriptionOptions, Why } from "./api.js";
 
 /**
  * Connects to a node and stays connected.

@@ -29,6 +29,8 @@ export interface Message {
   except?: string;
   /** Keeps the message as its group's last value for new subscribers. The data `null` clears that value. */
   retain?: boolean;
+  /** Changes the stored message with this `id`, of one `user` or `group`. Rejects with `not_found` if there is none. */
+  replace?: boolean;
 }
 
 /** What became of a message, in connections but for `absent`, `kept` and `stored`, which count users. */
@@ -125,7 +127,7 @@ class Sender {
       throw failure("bad_json", `cannot serialize the message as JSON: ${error}`);
     }
     return new Promise((resolve, reject) => {
-      this.#waiting.add({ line, bytes: bytesOf(line), id, until: Date.now() + patienceMs, again: false, store: message.class === "stored", resolve, reject });
+      this.#waiting.add({ line, bytes: bytesOf(line), id, until: Date.now() + patienceMs, again: false, store: message.class === "stored" || !!message.replace, resolve, reject });
       if (!this.#running) void this.#run();
     });
   }

@@ -85,6 +85,7 @@ export function useConnection(url: string | null, options: Partial<Options> = {}
       refreshCookie: latest.current.refreshCookie && (signal => latest.current.refreshCookie?.(signal)),
       get onMessage() { return latest.current.onMessage; }, // without a handler, messages are not acknowledged
       onGap: gap => latest.current.onGap?.(gap),
+      onDelete: deletion => latest.current.onDelete?.(deletion),
       get onPresence() { return latest.current.onPresence; }, // its absence spares the connection some gaps
       onError: error => { (latest.current.onError ?? console.error)(error); },
       onState(state, why) {
@@ -143,6 +144,7 @@ export function useSubscription(connection: RoomConnection | undefined, group: s
       },
       token: latest.current.token && ((signal, refused) => latest.current.token ? latest.current.token(signal, refused) : null),
       onMembers: latest.current.onMembers && ((members, crowded) => latest.current.onMembers?.(members, crowded)),
+      onDelete: deletion => latest.current.onDelete?.(deletion),
       get onPresence() { return latest.current.onPresence; }, // its absence spares the subscription some gaps
     });
     let mounted = true, ended = false;

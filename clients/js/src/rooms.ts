@@ -37,24 +37,32 @@ export interface RoomOptions extends SubscriptionOptions {
   /**
    * Gives `onMessage` the group's stored messages before the live messages, and the missed ones after a gap. `onGap` is
    * still called if other messages may be missing, or the history is incomplete.
-   * `ready` waits for the history, and rejects like `history`.
+   * `ready` waits for the history, and rejects like `history`. A number begins with only so many of the newest messages.
    */
-  history?: boolean;
+  history?: boolean | number;
 }
 
 /** Stored messages of a group, oldest first. */
 export interface HistoryPage {
   /** `seq` is a message's position in the store. */
   messages: (Message & { seq: number })[];
-  /** Ask again after the last `seq`. */
+  /** Ask again after the last `seq`. For the newest messages, or those `before` a `seq`, ask again before the first. */
   more: boolean;
   /** The store no longer has some of the messages after the position. */
   missed: boolean;
 }
 
+/** Without `after`, a page has the newest `n` messages, or the last `n` before a `seq`. */
+export interface HistoryQuery {
+  /** At most 1,000, and 64 by default. A page of large messages has fewer. */
+  n?: number;
+  before?: number;
+  after?: number;
+}
+
 export interface Room extends Subscription {
-  /** Fetches the group's stored messages after a `seq`, or from the oldest. Rejects like `up`, or with `forbidden` or `no_inbox`. */
-  readonly history: (after?: number) => Promise<HistoryPage>;
+  /** Fetches the group's stored messages by a query, after a `seq`, or from the oldest. Rejects like `up`, or with `forbidden` or `no_inbox`. */
+  history(this: void, query?: HistoryQuery | number): Promise<HistoryPage>;
   /**
    * Sends a message to the group's other connections, or with `echo` to all. Resolves when the node has it. Rejects
    * like `up`, or with `forbidden` or `rate`.
@@ -65,7 +73,7 @@ export interface Room extends Subscription {
 export interface RoomConnection extends Connection {
   /** Names the current connection for a message's `except`. Undefined until the first connection is open. */
   readonly id: string | undefined;
-  readonly subscribe: (group: string, options: RoomOptions) => Room;
+  subscribe(this: void, group: string, options: RoomOptions): Room;
 }
 
 /** What the subscriptions to one group share. */
@@ -306,6 +314,7 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
     ...options,
     get onMessage() { return options.onMessage; }, // a hook's handler can come and go
     get onPresence() { return options.onPresence; },
+    get onDelete() { return options.onDelete; },
     fetch(address, init) {
       const send = options.fetch ?? fetch, url = address as string;
       if (!init?.keepalive) rooms.template = { fetch: send, url, init }; // not a report, or a request in place of a command
@@ -359,7 +368,7 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
     if (!storeSeq) return join(name, handlers);
     return withMissed(wrapped, handlers, () => closed, {
       after: storeSeq,
-      read: after => read(name, { after, resume: true }),
+      read: after => read(name, { after, resume: true, changes: true }),
       isOwn,
     });
   }
@@ -395,9 +404,9 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
       ready: subscription.ready,
       get pos() { return subscription.pos; },
       close,
-      async history(after) {
+      async history(query) {
         await subscription.ready;
-        return read(name, { after });
+        return read(name, typeof query === "object" ? query : { after: query });
       },
       async publish(event, data, { echo } = {}) {
         const { code, message } = await rooms.ask({ type: "publish", group: name, event, data: data ?? null, echo });

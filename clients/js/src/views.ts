@@ -1,16 +1,27 @@
 // Subscriptions that combine live messages with earlier state.
 import { rethrow, unhandled } from "./errors.js";
+import type { PageRequest } from "./history.js";
 import type { Frame } from "./lines.js";
-import type { Gap, Message, PushError, Subscription, SubscriptionOptions } from "./api.js";
+import type { Deletion, Gap, Message, PushError, Subscription, SubscriptionOptions } from "./api.js";
 
 const seenMax = 1000; // messages that are remembered to drop duplicates
+const pageMax = 1000; // messages that a node lets a client ask for
 const retryMs = 1000;
 const loadRetries = 5; // of a text, after 1, 2, 4, 8 and 16 s
 const fillMs = 10_000; // for a page of missed messages, before they are reported as a gap
 
-type Stored = Message & { seq: number };
+/** An entry of a page. In a page of changes, it can also be an edit or a deletion, whose `seq` is the position of the change. */
+type Stored = Message & Partial<Deletion> & { seq: number; type?: string; store_seq?: number };
 interface Page { messages: Stored[]; more: boolean; missed: boolean }
-type WithHistory = Subscription & { history(after?: number): Promise<Page> };
+type WithHistory = Subscription & { history(query?: PageRequest | number): Promise<Page> };
+
+const isChange = (entry: Stored): boolean => !!entry.type || !!entry.replaced;
+
+/** Returns what the handler of an entry gets. */
+const handled = (entry: Stored): Stored => ({ ...entry, storeSeq: isChange(entry) ? entry.store_seq : entry.seq });
+
+/** What a view knows of a message. `deleted` is the time of its deletion. */
+type Known = Pick<Message, "storeSeq" | "time" | "edited"> & { deleted?: number };
 
 /** Waits before the next attempt to read a page, or rejects if the error is permanent. */
 async function awaitRetry(error: unknown): Promise<undefined> {
@@ -26,7 +37,7 @@ function inTurn(): (task: () => Promise<void>) => Promise<void> {
 
 /** Recognizes the messages that a view has delivered, from the history or live. */
 export class Delivered {
-  readonly #recent = new Map<number | string, Pick<Message, "storeSeq" | "time">>();
+  readonly #recent = new Map<number | string, Known>(); // a deletion of all messages has the key 0
   #time = 0; // of the message at `after`
   #newest = { seq: 0, time: 0 }; // of the delivered lines
   /** The position in the store up to which all lines were delivered. Later lines are among the recent messages. */
@@ -36,8 +47,22 @@ export class Delivered {
 
   constructor(readonly group: string) {}
 
-  isRecent({ id, storeSeq }: Message): boolean {
-    return this.#recent.has(id ?? storeSeq ?? 0);
+  /** A new message can have the ID of a deleted one. */
+  isRecent({ id, storeSeq, time = Infinity }: Message): boolean {
+    const known = this.#recent.get(id ?? storeSeq ?? "");
+    return !!known && time <= (known.deleted ?? Infinity);
+  }
+
+  /** Reports whether the view has a later version than an edit. Two edits can have the same time, and the later one counts. */
+  isOutdated({ id = "", edited = 0, time = 0 }: Message): boolean {
+    const known = this.#recent.get(id);
+    return edited < (known?.edited ?? 0) || time <= (known?.deleted ?? -1);
+  }
+
+  /** Reports whether the view has had an edit or a deletion, which a fill reads again. */
+  hasChange({ id, storeSeq, type, edited = 0, upto = 0 }: Stored): boolean {
+    const known = this.#recent.get(id ?? storeSeq ?? 0);
+    return !!known && (type ? upto <= Math.max(known.deleted ?? 0, (known.time ?? 0) - 1) : edited <= (known.edited ?? 0));
   }
 
   /** The time tells a duplicate from a new message in a store that was set back. */
@@ -51,13 +76,22 @@ export class Delivered {
    */
   restored(): (line: Stored) => boolean {
     const newest = this.#newest;
-    return ({ seq, time }) => seq > newest.seq && !!time && time < newest.time;
+    return line => !isChange(line) && line.seq > newest.seq && !!line.time && line.time < newest.time;
   }
 
-  add({ id, storeSeq, time }: Message): void {
+  add({ id, storeSeq, time, edited }: Message): void {
     if (storeSeq && time && time >= this.#newest.time) this.#newest = { seq: storeSeq, time };
     const key = id ?? storeSeq;
-    if (key) this.#recent.set(key, { storeSeq, time });
+    if (key) this.#note(key, { storeSeq, time, edited });
+  }
+
+  delete({ id, storeSeq, upto }: Deletion): void {
+    const key = id ?? storeSeq ?? 0;
+    this.#note(key, { ...this.#recent.get(key), deleted: upto });
+  }
+
+  #note(key: number | string, known: Known): void {
+    this.#recent.set(key, known);
     for (const [oldest, message] of this.#recent) {
       if (this.#recent.size <= seenMax) break;
       this.#recent.delete(oldest);
@@ -73,7 +107,7 @@ export class Delivered {
 }
 
 /** Subscribes with handlers that get the group's history first, and the missed part of it after each gap. `delivered` may be from an earlier subscription. */
-export function withHistory<T extends WithHistory>(subscribe: (handlers: SubscriptionOptions) => T, options: SubscriptionOptions, disconnected: () => boolean, isOwn: (message: Message) => boolean, delivered = new Delivered("")): T {
+export function withHistory<T extends WithHistory>(subscribe: (handlers: SubscriptionOptions) => T, options: SubscriptionOptions & { history?: boolean | number }, disconnected: () => boolean, isOwn: (message: Message) => boolean, delivered = new Delivered("")): T {
   const turn = inTurn(), failed = new Set<number | undefined>();
   const owed = new WeakSet<Gap>(); // gaps whose report has failed, which a retry could not tell from the history
   let current = false, closed = false;
@@ -81,30 +115,48 @@ export function withHistory<T extends WithHistory>(subscribe: (handlers: Subscri
   const stopped = (): boolean => closed || disconnected();
 
   async function deliver(message: Message): Promise<void> {
-    if (stopped() || delivered.isRecent(message) || delivered.isEarlier(message) && !failed.has(message.storeSeq)) return;
+    if (stopped()) return;
+    if (message.replaced ? delivered.isOutdated(message) : delivered.isRecent(message) || delivered.isEarlier(message) && !failed.has(message.storeSeq)) return;
     if (!delivered.loaded || !isOwn(message)) await options.onMessage?.(message);
     delivered.add(message);
   }
 
-  async function readPage(): Promise<Page | undefined> {
+  async function remove(deletion: Deletion): Promise<void> {
+    await options.onDelete?.(deletion);
+    delivered.delete(deletion);
+  }
+
+  async function readPage(query: PageRequest | number): Promise<Page | undefined> {
     let page: Page | undefined;
-    while (!page && !stopped()) page = await room.history(delivered.after).catch(awaitRetry);
+    while (!page && !stopped()) page = await room.history(query).catch(awaitRetry);
     return page;
+  }
+
+  /** Returns the newest messages as one page. */
+  async function readNewest(count: number): Promise<Page> {
+    let messages: Stored[] = [];
+    for (let more = true; more;) {
+      const page = await readPage({ n: Math.min(count - messages.length, pageMax), before: messages[0]?.seq });
+      messages = [...page?.messages ?? [], ...messages];
+      more = !!page?.more && messages.length < count;
+    }
+    return { messages, more: false, missed: false };
   }
 
   async function deliverPage(page: Page, isRestored?: (line: Stored) => boolean): Promise<void> {
     for (const stored of page.messages) {
       if (stopped()) return;
-      const message = { ...stored, storeSeq: stored.seq };
+      const message = handled(stored);
       delivered.after ||= stored.seq - 1; // a room cannot resume from 0, for which the store reports no expired messages
       try {
-        if (!isRestored?.(stored)) await deliver(message);
+        const repeated = isChange(stored) ? delivered.hasChange(message) : isRestored?.(stored);
+        if (!repeated) await (stored.type ? remove(message as Deletion) : deliver(message));
       } catch (error) {
         failedAfter ??= delivered.after;
         failed.add(stored.seq);
         rethrow(error);
       }
-      delivered.advance(message);
+      delivered.advance({ storeSeq: stored.seq, time: stored.upto ?? stored.edited ?? stored.time });
     }
     current = !page.more;
   }
@@ -112,14 +164,15 @@ export function withHistory<T extends WithHistory>(subscribe: (handlers: Subscri
   async function load(): Promise<void> {
     if (delivered.loaded) await fill({ type: "gap", reason: "groups", groups: [delivered.group], onlyStored: true }).catch(rethrow);
     while (!current && !stopped()) {
-      const page = await readPage();
+      const page = typeof options.history === "number" && !delivered.after ? await readNewest(options.history) : await readPage(delivered.after);
       if (page) await deliverPage(page);
     }
     delivered.loaded ||= current;
   }
 
   /** Reports whether the store has deleted lines before the view got them. It deletes the oldest lines first. */
-  function lacksLines({ missed, messages: [oldest] }: Page): boolean {
+  function lacksLines({ missed, messages }: Page): boolean {
+    const oldest = messages.find(entry => !isChange(entry));
     return missed && !(oldest && delivered.isRecent({ ...oldest, storeSeq: oldest.seq }));
   }
 
@@ -131,7 +184,7 @@ export function withHistory<T extends WithHistory>(subscribe: (handlers: Subscri
     let report: Promise<unknown> | undefined;
     current = false;
     for (let more = true; more;) {
-      const page = await readPage().catch(() => undefined);
+      const page = await readPage({ after: delivered.after, changes: true }).catch(() => undefined);
       if (stopped()) return;
       if (!report && (!onlyStored || owed.has(gap) || !page || lacksLines(page) || page.messages.some(isRestored))) {
         report = new Promise(resolve => { resolve(options.onGap?.(gap)); });
@@ -149,6 +202,10 @@ export function withHistory<T extends WithHistory>(subscribe: (handlers: Subscri
     async onMessage(message) {
       await ready.catch(() => undefined); // the history comes first
       return stopped() ? unhandled : deliver(message);
+    },
+    async onDelete(deletion) {
+      await ready.catch(() => undefined);
+      return stopped() ? unhandled : remove(deletion);
     },
     onGap: gap => turn(() => fill(gap)).then(() => stopped() ? unhandled : undefined),
   });
@@ -196,7 +253,7 @@ function readInTime(read: () => Promise<Page>): Promise<Page | undefined> {
 
 /** Subscribes with handlers that first get the missed stored messages, or a gap if the history cannot supply them. */
 export function withMissed<T extends Subscription>(subscribe: (handlers: SubscriptionOptions) => T, options: SubscriptionOptions, disconnected: () => boolean, missed: Missed): T {
-  let started = false, complete = false, closed = false, last: Stored | undefined;
+  let started = false, complete = false, closed = false, after = missed.after, last: Stored | undefined;
   const failed = new Set<number>();
   const stopped = (): boolean => closed || disconnected();
 
@@ -205,17 +262,19 @@ export function withMissed<T extends Subscription>(subscribe: (handlers: Subscri
     await room.ready.catch(() => undefined);
     let whole = true;
     for (let more = true; more;) {
-      const page = await readInTime(() => missed.read(last?.seq ?? missed.after));
+      const page = await readInTime(() => missed.read(after));
       if (!page) return;
       for (const message of page.messages) {
         if (stopped()) return;
         try {
-          if (!missed.isOwn(message)) await options.onMessage?.({ ...message, storeSeq: message.seq });
+          if (message.type) await options.onDelete?.(handled(message) as Deletion);
+          else if (!missed.isOwn(message)) await options.onMessage?.(handled(message));
         } catch (error) {
           failed.add(message.seq);
           rethrow(error);
         }
-        last = message;
+        after = message.seq;
+        if (!isChange(message)) last = message;
       }
       whole &&= !page.missed;
       more = page.more;
@@ -225,9 +284,10 @@ export function withMissed<T extends Subscription>(subscribe: (handlers: Subscri
 
   const afterFill = (then: () => unknown): unknown => started ? then() : fill().then(() => stopped() ? unhandled : then());
   // The time tells a duplicate from a new message in a store that was set back.
-  const isRepeat = ({ storeSeq, time = 0 }: Message): boolean => !!last && !!storeSeq && storeSeq <= last.seq && !failed.has(storeSeq) && time <= (last.time ?? 0);
+  const isRepeat = ({ storeSeq, time = 0, replaced }: Message): boolean => !replaced && !!last && !!storeSeq && storeSeq <= last.seq && !failed.has(storeSeq) && time <= (last.time ?? 0);
   const room = subscribe({
     onMessage: message => afterFill(() => isRepeat(message) || (options.onMessage ? options.onMessage(message) : unhandled)),
+    onDelete: deletion => afterFill(() => options.onDelete?.(deletion)),
     onGap: gap => afterFill(() => complete && (gap as Frame).onlyStored ? undefined : options.onGap?.(gap)),
   });
   return {

@@ -10,6 +10,7 @@ const file = new URL("../../../../internal/testsupport/testframes/frames.txt", i
 /** The calls of the handlers that a frame must cause. */
 function expected(frame: Frame): unknown[] {
   if (!frame.type) return [["message", frame.store_seq ? { ...frame, storeSeq: frame.store_seq } : frame]];
+  if (frame.type === "deleted") return [["delete", frame.store_seq ? { ...frame, storeSeq: frame.store_seq } : frame]];
   if (frame.type === "join" || frame.type === "leave") return [["presence", frame]];
   if (frame.type !== "gap") return [];
   if (!frame.group) return [["gap", frame]];
@@ -22,7 +23,7 @@ for (const line of readFileSync(file, "utf8").trimEnd().split("\n")) {
   const frame = JSON.parse(data) as Frame;
   test(`the server's frame ${line.slice(0, space)}`, inWorld(async w => {
     const note = (handler: string) => (value: unknown): void => { w.seen.push([handler, value]); };
-    await w.connect({ onMessage: note("message"), onGap: note("gap"), onPresence: note("presence"), onError: () => undefined }).clock.pass(0);
+    await w.connect({ onMessage: note("message"), onGap: note("gap"), onPresence: note("presence"), onDelete: note("delete"), onError: () => undefined }).clock.pass(0);
     if (frame.type !== "hello") w.socket.hello();
     w.socket.onmessage?.({ data });
     await settle();

@@ -81,7 +81,8 @@ for (const [pos, joining] of [["~e-0-1-1", "1"], ["~e-0-5", null], ["", null]]) 
 async function historyView(kept: number, options: SubscriptionOptions = {}): Promise<{ lines: number[]; seen: unknown[]; live: Required<SubscriptionOptions> }> {
   const lines = [1], seen: unknown[] = [];
   let live!: Required<SubscriptionOptions>;
-  const history = (after = 0): Promise<typeof page> => {
+  const history = (query: { after?: number } | number = 0): Promise<typeof page> => {
+    const after = typeof query === "number" ? query : query.after ?? 0;
     const later = lines.filter(seq => seq > after);
     return Promise.resolve({ messages: later.slice(-kept).map(seq => ({ seq, data: seq })), more: false, missed: later.length > kept });
   };
