@@ -84,10 +84,11 @@ func checkFollows(g *access.Grant, user string, groups []string) error {
 	return nil
 }
 
-// knowsRemovals waits for a node that is behind. A removal that it does not lift would keep a follower out of the group.
-func (p *Server) knowsRemovals(r *http.Request) bool {
+// hasRevocations waits for a node that is behind. Such a node would show deleted messages, and a removal that it does
+// not lift would keep a follower out of the group.
+func (p *Server) hasRevocations(ctx context.Context) bool {
 	const waitMax = 3 * time.Second
-	ctx, cancel := context.WithTimeout(r.Context(), waitMax)
+	ctx, cancel := context.WithTimeout(ctx, waitMax)
 	defer cancel()
 	if p.AwaitRevocations != nil {
 		p.AwaitRevocations(ctx)
@@ -118,7 +119,7 @@ func (p *Server) follow(w http.ResponseWriter, r *http.Request, user string, cha
 	}
 	var unanswered []string
 	if in {
-		if !p.knowsRemovals(r) {
+		if !p.hasRevocations(r.Context()) {
 			w.Header().Set("Retry-After", "1")
 			refuse(w, http.StatusServiceUnavailable, "busy", "this node has yet to copy the revocations from its fleet; repeat the request")
 			return

@@ -28,6 +28,10 @@ func (p *Server) serveHistory(w http.ResponseWriter, r *http.Request, to string,
 	if !p.keeps(w) {
 		return
 	}
+	if !p.hasRevocations(r.Context()) {
+		refuseStore(w)
+		return
+	}
 	a := page.Ask(group, to)
 	if page == (store.Page{}) {
 		a.Floor, a.First = !group, true

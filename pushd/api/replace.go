@@ -11,12 +11,16 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/message"
 	"github.com/pushfleet/pushfleet/pushd/message/receipt"
+	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
 // replace edits a stored message. Like a message that the store has not confirmed, an edit that must be repeated has the
 // drop reason store. The error is a refusal that has changed nothing.
 func (p *Server) replace(ctx context.Context, m *message.Message) (counts receipt.Counts, refusal error) {
-	seq, err := p.Eraser.Replace(ctx, m)
+	seq, err := uint64(0), store.ErrUnavailable
+	if p.hasRevocations(ctx) {
+		seq, err = p.Eraser.Replace(ctx, m)
+	}
 	switch err.(type) {
 	case nil:
 		return receipt.Counts{Stored: 1, Seq: seq}, nil

@@ -88,7 +88,7 @@ func (n *Node) buildEraser() {
 	n.eraser = erase.New(erase.Config{Node: n.cfg.NodeName, StateDir: n.cfg.StateDir, Dir: filepath.Join(n.cfg.StateDir, "inbox"), External: n.cfg.Fleet.NATS != "", Log: n.log,
 		Record: n.revocations, AgeMax: n.knobs.inbox.Age.Get,
 		Replica: n.member.Replica, OwnsReplica: n.member.OwnsReplica, Shard: n.cfg.Fleet.Shard, Shards: n.inbox.Names, Inbox: n.inbox.Await,
-		Peers: n.peers.Names, Stopped: n.member.Stopped, Ask: n.peers.Asker.AskOne, Forget: n.conns.Forget, SendOrders: n.publish.SendOrders})
+		Peers: n.peers.Names, Stopped: n.member.Stopped, MayMeetLastRelease: n.mayMeetLastRelease, Ask: n.peers.Asker.AskOne, Forget: n.conns.Forget, SendOrders: n.publish.SendOrders})
 	if n.api.Jobs != nil {
 		n.eraser.EndDeletedJobs = n.api.Jobs.EndDeleted
 		n.eraser.Store = n.inbox

@@ -74,6 +74,8 @@ type Config struct {
 	// Peers returns the names of the other nodes, and Ask the answer of one of them, or nil.
 	Peers func() []string
 	Ask   func(ctx context.Context, node, question string) []byte
+	// MayMeetLastRelease reports whether the fleet has had a node of the last release a short time ago.
+	MayMeetLastRelease func() bool
 	// Stopped returns the hosts that are down and expected back. They are reported, but not asked.
 	Stopped func() []string
 	// Forget closes the connections of users on this node, and drops the users from its memory. It returns their names.
@@ -178,12 +180,15 @@ func erasuresOf(who deletion.Users) (entries []revocation.Entry) {
 	return entries
 }
 
-// checkFormat refuses an entry that a running node would ignore.
+// checkFormat refuses an entry that a node would ignore.
 func (e *Eraser) checkFormat(ctx context.Context, entry revocation.Entry, call string) error {
 	if entry.Format() == 1 {
 		return nil
 	}
 	for node, r := range e.askOnce(ctx, e.Peers(), request{}) {
+		if r == nil && e.MayMeetLastRelease() {
+			return &pushdapi.Error{Status: http.StatusConflict, Code: "too_old", Message: "node " + node + " does not respond, and may run a release that cannot " + call + ": upgrade or remove it first"}
+		}
 		if r != nil && r.Format < entry.Format() {
 			return &pushdapi.Error{Status: http.StatusConflict, Code: "too_old", Message: "node " + node + " runs a release that cannot " + call + ": upgrade all nodes first"}
 		}

@@ -62,8 +62,12 @@ func (d *descent) fill(ctx context.Context) error {
 	}
 	d.read = append(d.read, copied.Messages...)
 	d.started, d.ended, d.count = true, len(d.read) == 0, min(4*d.count, rangeMessages)
-	if !d.ended {
-		d.before = d.read[len(d.read)-1].Seq
+	if d.ended {
+		return err
+	}
+	d.before = d.read[len(d.read)-1].Seq
+	if d.reader.mustWait(&d.read[0]) {
+		return store.ErrUnavailable
 	}
 	return err
 }

@@ -94,9 +94,14 @@ func needsHandling(m store.Message) bool { return store.KindOf(m.Data) != store.
 
 // withholds reports whether a request has read a message that must wait. The newest of each part decides.
 func (r *Reader) withholds(q *request) bool {
-	return r.config.Withholds != nil && slices.ContainsFunc(q.parts, func(p *part) bool {
-		return len(p.messages) > 0 && r.config.Withholds(&p.messages[len(p.messages)-1])
+	return slices.ContainsFunc(q.parts, func(p *part) bool {
+		return len(p.messages) > 0 && r.mustWait(&p.messages[len(p.messages)-1])
 	})
+}
+
+// mustWait is Config.Withholds. It must be asked before the record of deletions, which may catch up at any moment.
+func (r *Reader) mustWait(m *store.Message) bool {
+	return r.config.Withholds != nil && r.config.Withholds(m)
 }
 
 // mayHaveLost reports whether a request starts before a recorded loss. A client with a position learns of a restore

@@ -14,6 +14,9 @@ import (
 // pageBefore returns the newest messages before a position. It reads the first versions and the edits side by side,
 // from the newest to the oldest, until it has one message more than the page takes.
 func (r *Reader) pageBefore(ctx context.Context, a store.Ask) (*store.Batch, error) {
+	if r.mustWait(&store.Message{}) { // the record of deletions decides what to read
+		return nil, store.ErrUnavailable
+	}
 	name, count := []byte(a.To), cmp.Or(a.Count, batchMessages)
 	lines := lines{reader: r, edits: r.editsAfter(a.Group, name, 0, a.Confirmed), before: a.Before, cleared: r.config.Deletions.Cleared(a.Group, name),
 		first: descent{reader: r, subject: streams.MessageSubject(a.Group, name), confirmed: a.Confirmed, count: count + 1, before: a.Before}}
@@ -40,9 +43,6 @@ func (r *Reader) pageBefore(ctx context.Context, a store.Ask) (*store.Batch, err
 		if a.ID != "" {
 			break
 		}
-	}
-	if r.config.Withholds != nil && len(got.Messages) > 0 && r.config.Withholds(&got.Messages[0]) {
-		return nil, store.ErrUnavailable
 	}
 	slices.Reverse(got.Messages)
 	got.Waiting = int64(len(got.Messages))
