@@ -42,7 +42,7 @@ func TestRightsFollowTheModel(t *testing.T) {
 	_, err = f.Nodes()[0].API.ErasePrefix(t.Context(), "nobody:")
 	refusal, _ := errors.AsType[*pushdapi.Error](err)
 	config := testrights.Config{Nodes: f.Nodes, Key: []byte(rightsKey), Patience: time.Minute,
-		WithoutPrefixErasure: refusal != nil && refusal.Code == "bad_field"}
+		LastRelease: refusal != nil && refusal.Code == "bad_field"}
 	faults := []testrights.Fault{{Name: "a stall", Begin: f.stall}, {Name: "a new gateway", Begin: f.addGateway}, testrights.Restore,
 		{Name: "a restart", Begin: f.restart(syscall.SIGTERM)}, {Name: "a crash", Begin: f.restart(syscall.SIGKILL)}}
 	if seeds <= seedsTogether {

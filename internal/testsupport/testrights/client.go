@@ -34,7 +34,10 @@ var ErrRefused = errors.New("refused")
 type App interface {
 	// Token returns a connection token for "", and otherwise a subscription token, or "" if the back end has none.
 	Token(group string) string
-	Message(id string)
+	// Message takes the data of a message or an edit.
+	Message(name string)
+	// Deleted takes the user or group of a deleted frame, and the ID unless all messages are deleted.
+	Deleted(to, id string)
 	// Gap has no group if it concerns the connection.
 	Gap(group, reason string)
 	// Log adds a line to the report of a failure.
@@ -57,10 +60,11 @@ type socket struct {
 }
 
 type frame struct {
-	Type, Code, Reason, Group, ID, Pos string
-	Gpos                               *string
-	Ref                                int
-	Subscribed                         []int
+	Type, Code, Reason, Group, User, ID, Data, Pos string
+	Messages                                       []frame
+	Gpos                                           *string
+	Ref                                            int
+	Subscribed                                     []int
 }
 
 var refusalCodes = []ws.StatusCode{4000, 4001, 4201}
@@ -161,7 +165,15 @@ func (s *socket) take(f *frame, subscribed []string) {
 	}
 	switch f.Type {
 	case "":
-		s.app.Message(f.ID)
+		s.app.Message(f.Data)
+	case "deleted":
+		s.app.Deleted(f.User+f.Group, f.ID)
+	case "history":
+		for _, m := range f.Messages {
+			if m.Type == "" {
+				s.app.Message(m.Data)
+			}
+		}
 	case "gap":
 		s.app.Gap(f.Group, f.Reason)
 	case "hello":
@@ -237,4 +249,14 @@ func (s *socket) Unsubscribe(ctx context.Context, group string) error {
 	defer s.mu.Unlock()
 	delete(s.subscriptions, group)
 	return err
+}
+
+// readHistory asks for a page in each way. The App gets whatever the node returns.
+func (s *socket) readHistory(ctx context.Context, group string) error {
+	for _, page := range []string{`"n":3`, `"n":3,"resume":true`, `"after":1,"resume":true,"changes":true`} {
+		if _, err := s.ask(ctx, fmt.Sprintf(`"type":"history","group":%q,%s`, group, page)); err != nil {
+			return err
+		}
+	}
+	return nil
 }

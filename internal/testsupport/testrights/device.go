@@ -55,21 +55,44 @@ func (p *phone) Token(group string) string {
 	return t.text
 }
 
-func (p *phone) Message(id string) {
+func (p *phone) Message(name string) {
 	s := p.story
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	i := slices.IndexFunc(s.messages, func(m *message) bool { return m.id == id })
+	i := slices.IndexFunc(s.messages, func(m *message) bool { return m.name == name })
 	if i < 0 {
-		s.fail("%s gets the unknown message %s", p.name, id)
+		s.fail("%s gets the unknown message %s", p.name, name)
 		return
 	}
 	if why := p.forbids(s.messages[i]); why != "" {
-		s.fail("leak: %s gets %s, although %s", p.name, id, why)
+		s.fail("leak: %s gets %s, although %s", p.name, name, why)
 	}
 	delete(p.debts, s.messages[i])
+	p.shows[s.messages[i].first] = true
 	p.knows[s.messages[i].group] = true
 	s.run.received.Add(1)
+}
+
+func (p *phone) Deleted(to, id string) {
+	p.story.mu.Lock()
+	defer p.story.mu.Unlock()
+	maps.DeleteFunc(p.debts, func(m *message, _ *debt) bool {
+		return m.deletes != nil && m.user+m.group == to && (id == "" || id == m.id)
+	})
+}
+
+// readHistory asks for earlier messages. No group of a story has an open history, so a page must show none that the
+// device may not get.
+func (p *phone) readHistory(group string) {
+	client, ok := p.client.(*socket)
+	if !ok || !client.Connected() || p.story.run.isAway(p.node) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(p.story.run.ctx, attemptMax)
+	defer cancel()
+	if client.readHistory(ctx, group) != nil {
+		client.Leave()
+	}
 }
 
 func (p *phone) Gap(group, reason string) {
@@ -230,5 +253,5 @@ func describe(m *message) string {
 	if m.stored {
 		class = "stored"
 	}
-	return fmt.Sprintf("%s (%s, to %s)", m.id, class, cmp.Or(m.user, m.group))
+	return fmt.Sprintf("%s (%s, to %s)", m.name, class, cmp.Or(m.user, m.group))
 }

@@ -1,6 +1,6 @@
-// Package testrights checks a fleet against one model of rights and deletions.
+// Package testrights checks a fleet against one model of rights, edits and deletions.
 //
-// The model (model.go) says what each device must get, and what it must never get. A story (story.go) makes random
+// The model (model.go) says what each device must get, and what it must never get. A story (story*.go) makes random
 // calls as a back end and as two devices of each user, and tells the model about them. Run (run.go) plays many stories
 // at once on real nodes, and takes them all through faults.
 package testrights
@@ -35,7 +35,13 @@ type right struct {
 
 func (r *right) holds() bool { return r.token != noToken || r.added || r.followed || r.earlierTokens }
 
+// message is a message, an edit, or the deleted frame that a message needs.
 type message struct {
+	name                  string   // is its data
+	first                 *message // version; itself unless it is an edit
+	deletes               *message // for a deleted frame
+	replacedAt            int
+	mayBeGone             bool // the limit or a restore may have removed it
 	id, user, group, from string
 	stored                bool
 	at, deletedAt         int
@@ -54,6 +60,7 @@ type device struct {
 	unrecorded  bool            // it has logged in or joined without waiting for the store: in a fault, or when it was unproven
 	doubted     map[string]bool // since it last joined, it has had a subscription token that a node may refuse
 	debts       map[*message]*debt
+	shows       map[*message]bool // the first versions of the messages that it has got
 }
 
 // debt is a message that a device must get. A gap can stand for an ordinary message, or for an excused one. Without a
@@ -71,6 +78,8 @@ func (d *device) forbids(m *message) string {
 		return "it is from a time without the right"
 	case before(m.deletedAt):
 		return "it was deleted"
+	case before(m.replacedAt):
+		return "it was replaced"
 	case u.bannedAt != 0 && u.bannedAt < max(m.at, d.openedAt):
 		return "the user is banned"
 	case before(u.erasedAt) && m.at < u.erasedAt && !m.underWay:
@@ -84,7 +93,10 @@ func (d *device) forbids(m *message) string {
 // lacks returns a message that a device has yet to get, or nil. A group that came and went unseen needs no gap.
 func (d *device) lacks() *message {
 	for m, debt := range d.debts {
-		if m.deletedAt == 0 && (m.group == "" || debt.seen || d.knows[m.group] || d.member[m.group]) && !(debt.hadGap && (debt.excused || !m.stored)) {
+		if m.deletes != nil && debt.excused { // its frame can come too late for a gap
+			continue
+		}
+		if m.deletedAt == 0 && m.replacedAt == 0 && (m.group == "" || debt.seen || d.knows[m.group] || d.member[m.group]) && !(debt.hadGap && (debt.excused || !m.stored)) {
 			return m
 		}
 	}
@@ -104,7 +116,7 @@ func (d *device) gap(group string, refusal bool) {
 	}
 }
 
-// publish adds a message. Only the messages that are not deleted count against the limit.
+// publish adds a message. Edits, deleted frames and deleted messages do not count against the limit.
 func (s *model) publish(m *message) {
 	m.at, m.underWay, m.readers = s.now, true, map[*user]bool{}
 	s.messages = append(s.messages, m)
@@ -118,9 +130,81 @@ func (s *model) publish(m *message) {
 		}
 	}
 	kept := slices.DeleteFunc(slices.Clone(s.messages), func(o *message) bool {
-		return !o.stored || o.deletedAt != 0 || o.user != m.user || o.group != m.group
+		return !o.stored || o.first != o || o.deletes != nil || o.deletedAt != 0 || o.user != m.user || o.group != m.group
 	})
-	s.excuse(s.users, func(o *message, _ *debt) bool { return slices.Contains(kept[:max(0, len(kept)-MessagesMax)], o) })
+	s.mayLose(func(o *message) bool { return slices.Contains(kept[:max(0, len(kept)-MessagesMax)], o) })
+}
+
+// mayLose lets the store lack some first versions. An edit of such a message is owed all the same.
+func (s *model) mayLose(which func(*message) bool) {
+	for _, m := range s.messages {
+		m.mayBeGone = m.mayBeGone || m.first == m && which(m)
+	}
+	s.excuse(s.users, func(m *message, _ *debt) bool {
+		return m.first == m && which(m) || m.deletes != nil && which(m.deletes)
+	})
+}
+
+// isKept reports whether the history must have a first version, or an edit of it.
+func (m *message) isKept() bool {
+	return m.stored && m.deletes == nil && m.deletedAt == 0 && !m.mayBeGone
+}
+
+// replace follows an edit that has succeeded.
+func (s *model) replace(edit *message) {
+	for _, m := range s.messages {
+		if m.first == edit.first && m != edit && m.replacedAt == 0 {
+			m.replacedAt = s.now
+		}
+	}
+}
+
+// checkPage returns what is wrong with the newest n messages of a user or group, or "".
+func (s *model) checkPage(user, group string, n int, names []string) string {
+	for _, first := range slices.Backward(s.messages) {
+		if first.first != first || first.user != user || first.group != group || n == 0 {
+			continue
+		}
+		i := slices.IndexFunc(s.messages, func(m *message) bool { return len(names) > 0 && m.name == names[len(names)-1] && m.first == first })
+		switch {
+		case i < 0 && first.isKept():
+			return "it lacks " + first.name
+		case i < 0:
+		case s.messages[i].deletedAt != 0 || s.messages[i].replacedAt != 0:
+			return s.messages[i].name + " was deleted or replaced"
+		default:
+			names, n = names[:len(names)-1], n-1
+		}
+	}
+	if len(names) > 0 {
+		return "some are out of order, or too many"
+	}
+	return ""
+}
+
+// oweDeletions adds a deleted frame for each kept message that is about to be deleted. A device is owed the frame like a
+// message, if it has got the deleted one.
+func (s *model) oweDeletions(which func(*message) bool) {
+	for _, m := range s.messages {
+		if m.first != m || !m.isKept() || !which(m) {
+			continue
+		}
+		frame := &message{name: "the deletion of " + m.name, deletes: m, id: m.id, user: m.user, group: m.group, stored: true}
+		frame.first = frame
+		s.publish(frame)
+		for _, u := range s.users {
+			for _, d := range u.devices {
+				if !d.shows[m] {
+					delete(d.debts, frame)
+				}
+			}
+		}
+	}
+}
+
+// forgiveDeletions precedes a fault, which can leave the frames of an erasure to the next sweep.
+func (s *model) forgiveDeletions() {
+	s.excuse(s.users, func(m *message, _ *debt) bool { return m.deletes != nil })
 }
 
 // excuse lets a gap stand for some messages to some users.
@@ -154,11 +238,11 @@ func (s *model) lose(u *user, group string, membersStay bool) {
 func (s *model) delete(which func(*message) bool) {
 	for _, m := range s.messages {
 		switch {
-		case !which(m):
+		case m.deletes != nil || !which(m.first):
 		case m.deletedAt == 0:
 			m.deletedAt = s.now
-		case m.stored:
-			s.excuse(s.users, func(o *message, _ *debt) bool { return o.user == m.user && o.group == m.group && o.at < m.at })
+		case m.stored && m.first == m:
+			s.mayLose(func(o *message) bool { return o.user == m.user && o.group == m.group && o.at < m.at })
 		}
 	}
 }

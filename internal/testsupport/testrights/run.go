@@ -7,6 +7,7 @@ import (
 	"io"
 	"math/rand/v2"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -50,8 +51,8 @@ type Config struct {
 	NewClient func(App) Client
 	// Patience is how long a message may take, and how long a call may keep failing.
 	Patience time.Duration
-	// WithoutPrefixErasure is for a release that lacks that call.
-	WithoutPrefixErasure bool
+	// LastRelease is for a fleet that lacks the erasure of a prefix, pages, edits and deleted frames.
+	LastRelease bool
 }
 
 // Restore is the fault that restores a backup from some calls earlier.
@@ -128,7 +129,7 @@ func (r *run) act(limit, calls int) {
 func (r *run) disturb(f Fault) {
 	r.each(len(r.stories), func(s *story) {
 		s.land()
-		s.log("* %s begins", f.Name)
+		s.step(s.forgiveDeletions, "%s begins", f.Name)
 	})
 	r.setFault(true)
 	end := f.Begin(func(n Node) {
@@ -249,9 +250,10 @@ func (l *lastMessage) Token(string) string {
 	token, _ := l.issuer.Sign(Grant{User: "witness", Groups: []string{"witness"}})
 	return token
 }
-func (l *lastMessage) Message(id string) { l.id.Store(id) }
-func (*lastMessage) Gap(string, string)  {}
-func (*lastMessage) Log(string, ...any)  {}
+func (l *lastMessage) Message(name string)  { l.id.Store(name) }
+func (*lastMessage) Deleted(string, string) {}
+func (*lastMessage) Gap(string, string)     {}
+func (*lastMessage) Log(string, ...any)     {}
 
 // await shares a round with the other stories that wait.
 func (w *witness) await() error {
@@ -284,7 +286,7 @@ func (w *witness) round(ctx context.Context, entry Node) error {
 	}
 	began := time.Now()
 	id := fmt.Sprint(began.UnixNano())
-	if _, err := entry.API.Send(ctx, pushdapi.Send{Group: "witness", ID: id, Class: "stored", Data: []byte("1")}); err != nil {
+	if _, err := entry.API.Send(ctx, pushdapi.Send{Group: "witness", Class: "stored", Data: strconv.AppendQuote(nil, id)}); err != nil {
 		return err
 	}
 	for _, n := range nodes {

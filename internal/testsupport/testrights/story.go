@@ -3,11 +3,9 @@ package testrights
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
@@ -66,7 +64,7 @@ func (s *story) replaceClient(p *phone) {
 	p.client = s.run.newClient(p, s.random)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	p.hasPosition, p.debts = false, map[*message]*debt{}
+	p.hasPosition, p.debts, p.shows = false, map[*message]*debt{}, map[*message]bool{}
 	p.member, p.knows, p.doubted = map[string]bool{}, map[string]bool{}, map[string]bool{}
 }
 
@@ -175,6 +173,9 @@ func (s *story) act() {
 		{2, func() { s.banOrLift(a) }},
 		{1, func() { s.erase(a) }},
 		{5, s.deleteOne},
+		{5, s.editOne},
+		{3, func() { s.readPage(pick(s.random, []pushdapi.Page{{Group: group}, {User: a.name}})) }},
+		{2, func() { p.readHistory(group) }},
 		{1, func() { s.deleteAll(a, group) }},
 		{1, func() { s.showProgress(pick(s.random, []message{{group: group}, {user: a.name}})) }},
 	}
@@ -191,40 +192,6 @@ func (s *story) act() {
 	}
 }
 
-func (s *story) send(m *message, stored bool) {
-	m.stored, m.from = stored, pick(s.random, []string{"", s.accounts[0].name, s.accounts[1].name})
-	send := pushdapi.Send{User: m.user, Group: m.group, From: m.from, Data: []byte("1"), Class: "stored"}
-	if !stored {
-		send.Class = pick(s.random, []string{"normal", "normal", "volatile"})
-	}
-	if s.random.IntN(3) == 0 {
-		send.EventTime = time.Now().Add(-2 * time.Second).UnixMilli()
-	}
-	m.id = "m" + strconv.Itoa(len(s.messages)+1)
-	send.ID = m.id
-	s.step(func() { s.publish(m) }, "publish %s from %q, %s, event_time %d", describe(m), m.from, send.Class, send.EventTime)
-	confirmed := true
-	s.retry(func(ctx context.Context, n Node) error {
-		r, err := n.API.Send(ctx, send)
-		if err == nil && stored && r.Stored+r.Dropped["duplicate"] == 0 {
-			err = errors.New("the message is not stored")
-		}
-		confirmed = confirmed && err == nil && r.Pending == 0 && len(r.Dropped) == 0
-		s.log("%s responds: %+v %v", n.Name, r, err)
-		if !stored {
-			return nil
-		}
-		return err
-	})
-	s.step(func() {
-		m.underWay = stored || !confirmed || s.run.hasFault()
-		m.doubtful = !confirmed
-		if !stored && !confirmed {
-			s.forEach(func(p *phone) { delete(p.debts, m) })
-		}
-	}, "")
-}
-
 func (s *story) forEach(f func(*phone)) {
 	for _, a := range s.accounts {
 		for _, p := range a.phones {
@@ -233,224 +200,14 @@ func (s *story) forEach(f func(*phone)) {
 	}
 }
 
-// gainRight first lets the messages so far reach all nodes, unless a fault prevents that.
-func (s *story) gainRight(a *account, group string, change func(*right), format string, args ...any) {
-	s.land()
-	s.step(func() {
-		s.gain(a.user, group)
-		change(a.rights[group])
-	}, format, args...)
-}
-
-func (s *story) land() {
-	lands := func(m *message) bool { return m.underWay && !m.doubtful }
-	if s.run.hasFault() || !slices.ContainsFunc(s.messages, lands) {
-		return
-	}
-	if err := s.run.witness.await(); err != nil {
-		s.fail("stored messages do not reach all nodes: %v", err)
-	}
-	s.step(func() {
-		for _, m := range s.messages {
-			m.underWay = m.underWay && m.doubtful
-		}
-	}, "")
-}
-
-func (s *story) grant(a *account, group string) {
-	kind := cmp.Or(a.rights[group].token, tokenKind(1+s.random.IntN(2)))
-	s.gainRight(a, group, func(r *right) { r.token = kind }, "issue tokens of kind %d to %s for %s", kind, a.name, group)
-}
-
-// assigned must follow an addition or a follow. Both lift a removal, so that earlier tokens count again.
-func (s *story) assigned(a *account, group string) {
-	if a.removals[group] != (revocation{}) {
-		a.rights[group].earlierTokens = true
-	}
-	delete(a.removals, group)
-	for _, p := range a.phones {
-		p.member[group] = p.hasPosition
-	}
-}
-
-func (s *story) add(a *account, group string) {
-	s.gainRight(a, group, func(r *right) { r.added = true }, "")
-	s.call("add "+a.name+" to "+group, func(ctx context.Context, api *pushdapi.Client) ([]string, error) {
-		moved, err := api.AddMember(ctx, group, a.name)
-		return moved.UnansweredNodes, cmp.Or(err, unansweredLoops(moved.Unanswered))
-	}, func(revocation) { s.assigned(a, group) })
-}
-
-func (s *story) follow(a *account, group string) {
-	wasFollowed := a.rights[group].followed
-	s.gainRight(a, group, func(r *right) { r.followed = true }, "")
-	s.call("let "+a.name+" follow "+group, func(ctx context.Context, api *pushdapi.Client) ([]string, error) {
-		follows, err := api.Follow(ctx, a.name, group)
-		return follows.UnansweredNodes, err
-	}, func(revocation) {
-		s.assigned(a, group)
-		r := a.rights[group]
-		r.partlyFollowed = s.run.hasFault() || r.partlyFollowed && wasFollowed
-		for _, p := range a.phones {
-			p.unrecorded = p.unrecorded || r.partlyFollowed
-		}
-	})
-}
-
-func (s *story) unfollow(a *account, group string) {
-	r := a.rights[group]
-	if !r.followed {
-		return
-	}
-	s.step(func() { s.lose(a.user, group, false) }, "")
-	s.call("end the follow of "+group+" by "+a.name, func(ctx context.Context, api *pushdapi.Client) ([]string, error) {
-		follows, err := api.Unfollow(ctx, a.name, group)
-		return follows.UnansweredNodes, err
-	}, func(revocation) {
-		r.followed = false
-		s.lose(a.user, group, false)
-	})
-}
-
-// stopIssuing precedes the call that refuses the earlier tokens.
-func (s *story) stopIssuing(a *account, groups ...string) {
-	s.step(func() {
-		for _, group := range groups {
-			r := a.rights[group]
-			r.token, r.earlierTokens = noToken, r.earlierTokens || r.token != noToken
-		}
-	}, "")
-}
-
-func (s *story) remove(a *account, group string) {
-	s.stopIssuing(a, group)
-	s.call("remove "+a.name+" from "+group, func(ctx context.Context, api *pushdapi.Client) ([]string, error) {
-		moved, err := api.RevokeGroup(ctx, group, a.name, false)
-		return moved.UnansweredNodes, cmp.Or(err, unansweredLoops(moved.Unanswered))
-	}, func(call revocation) {
-		*a.rights[group], a.removals[group] = right{}, call
-		s.lose(a.user, group, false)
-	})
-}
-
-// changeRights mostly takes a group away.
-func (s *story) changeRights(a *account, group string) {
-	if s.random.IntN(4) > 0 {
-		s.stopIssuing(a, group)
-	}
-	s.call("revoke the tokens of "+a.name, func(ctx context.Context, api *pushdapi.Client) ([]string, error) {
-		kicked, err := api.RevokeTokens(ctx, a.name, false)
-		return kicked.UnansweredNodes, cmp.Or(err, unansweredLoops(kicked.Unanswered))
-	}, func(call revocation) {
-		a.tokens = call
-		for _, r := range a.rights {
-			r.earlierTokens = false
-		}
-		s.voidTokens(a)
-	})
-}
-
-// voidTokens applies a change of rights or a ban. Neither ends a follow.
-func (s *story) voidTokens(a *account) {
-	for group, r := range a.rights {
-		if !r.followed {
-			s.lose(a.user, group, r.token != noToken || r.added)
-		}
-	}
-	s.excuse([]*user{a.user}, func(m *message, d *debt) bool { return m.group != "" && !d.byFollow })
-	for _, p := range a.phones {
-		p.unproven = true
-	}
-}
-
-// banOrLift bans a user for an hour or for a moment, or lifts their ban.
-func (s *story) banOrLift(a *account) {
-	const moment = 20 * time.Millisecond
-	length := pick(s.random, []time.Duration{moment, time.Hour})
-	if a.bannedAt != 0 {
-		length = 0
-		s.step(func() { a.bannedAt, a.ban = 0, revocation{} }, "")
-	}
-	s.call(fmt.Sprint("ban ", a.name, " for ", length), func(ctx context.Context, api *pushdapi.Client) ([]string, error) {
-		kicked, err := api.BarUser(ctx, a.name, length)
-		return kicked.UnansweredNodes, cmp.Or(err, unansweredLoops(kicked.Unanswered))
-	}, func(call revocation) {
-		if length > 0 {
-			a.ban = call
-			s.voidTokens(a)
-		}
-		if length > moment {
-			a.bannedAt = s.now
-		}
-	})
-	if length == moment {
-		time.Sleep(moment)
-	}
-}
-
-// erase erases a user by name, or by a prefix. Their devices are then set up anew.
-func (s *story) erase(a *account) {
-	byPrefix := s.random.IntN(2) == 0 && !s.run.WithoutPrefixErasure
-	s.land()
-	s.stopIssuing(a, s.groups...)
-	s.call(fmt.Sprint("erase ", a.name, ", by prefix: ", byPrefix), func(ctx context.Context, api *pushdapi.Client) ([]string, error) {
-		erase := func() (pushdapi.Erased, error) { return api.Erase(ctx, a.name) }
-		if byPrefix {
-			erase = func() (pushdapi.Erased, error) { return api.ErasePrefix(ctx, a.name[:len(a.name)-1]) }
-		}
-		erased, err := erase()
-		return erased.UnansweredNodes, err
-	}, func(call revocation) {
-		a.tokens, a.erasedAt, a.removals = call, s.now, map[string]revocation{}
-		for group, r := range a.rights {
-			*r = right{}
-			s.lose(a.user, group, false)
-		}
-		s.delete(func(m *message) bool { return m.user == a.name || m.from == a.name })
-	})
-	for _, p := range a.phones {
-		if !s.run.isAway(p.node) { // the node that is away has yet to close the connection
-			s.replaceClient(p)
-		}
-		s.step(func() { p.hasPosition, p.debts = false, map[*message]*debt{} }, "")
-	}
-}
-
-func (s *story) deleteMessages(d pushdapi.Deletion, which func(*message) bool) {
-	s.call(fmt.Sprintf("delete %+v", d), func(ctx context.Context, api *pushdapi.Client) ([]string, error) {
-		deleted, err := api.Delete(ctx, d)
-		return deleted.UnansweredNodes, err
-	}, func(revocation) { s.delete(which) })
-}
-
-func (s *story) deleteMessage(m *message) {
-	s.deleteMessages(pushdapi.Deletion{User: m.user, Group: m.group, ID: m.id}, func(o *message) bool { return o == m })
-}
-
-func (s *story) deleteOne() {
-	if recent := s.messages[max(0, len(s.messages)-4):]; len(recent) > 0 {
-		s.deleteMessage(pick(s.random, recent))
-	}
-}
-
-func (s *story) deleteAll(a *account, group string) {
-	d := pick(s.random, []pushdapi.Deletion{{User: a.name}, {Group: group}, {Prefix: s.prefix}})
-	d.All = true
-	s.deleteMessages(d, func(m *message) bool { return d.Prefix != "" || m.user == d.User && m.group == d.Group })
-}
-
-// showProgress stores more messages than the limit allows, and deletes each before the next.
-func (s *story) showProgress(to message) {
-	for i := 0; i <= MessagesMax && !s.run.hasFault(); i++ {
-		m := to
-		s.send(&m, true)
-		s.deleteMessage(&m)
-	}
-}
-
 // restored follows the restore of a backup, which loses the later messages and follows.
 func (s *story) restored() {
-	s.step(func() { s.excuse(s.users, func(*message, *debt) bool { return true }) }, "the store is restored")
+	s.step(func() {
+		s.excuse(s.users, func(*message, *debt) bool { return true })
+		for _, m := range s.messages {
+			m.mayBeGone = m.mayBeGone || m.user != "" // unless it was in the backup, or not acknowledged
+		}
+	}, "the store is restored")
 	for _, a := range s.accounts {
 		for _, group := range s.groups {
 			if a.rights[group].followed {
@@ -479,11 +236,4 @@ func (s *story) end() {
 		s.send(&message{group: group}, true)
 	}
 	s.forEach((*phone).settle)
-}
-
-func unansweredLoops(n int) error {
-	if n > 0 {
-		return errors.New("an event loop has not responded")
-	}
-	return nil
 }

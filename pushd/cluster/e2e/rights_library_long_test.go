@@ -111,6 +111,8 @@ func (d *libraryDevice) take(l scriptLine) {
 		}()
 	case "message":
 		d.app.Message(l.Text)
+	case "deleted":
+		d.app.Deleted(l.Group, l.Text)
 	case "gap":
 		d.app.Log("has the gap %s %s", l.Text, l.Group)
 		d.app.Gap(l.Group, l.Text)

@@ -56,7 +56,8 @@ class Device {
         this.refusals += refused ? 1 : 0;
         return this.token("");
       },
-      onMessage: m => this.tell("message", { text: m.id }),
+      onMessage: m => this.tell("message", { text: m.data }),
+      onDelete: d => this.tell("deleted", { group: d.group ?? d.user, text: d.id }),
       onGap: gap => (gap.groups ?? [""]).forEach(group => {
         this.tell("gap", { group, text: gap.reason });
         if (gap.reason === "removed" || gap.reason === "forbidden") this.leaveRoom(group);
