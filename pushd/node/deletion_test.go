@@ -35,7 +35,7 @@ func publishText(t *testing.T, n *testnode.Node, m pushdapi.Send, text string) u
 	t.Helper()
 	m.Data = fmt.Appendf(nil, "%q", text)
 	got, err := n.API.Send(t.Context(), m)
-	if err != nil || m.Class == "stored" && got.Stored != 1 {
+	if err != nil || (m.Class == "stored" || m.Replace) && got.Stored != 1 {
 		t.Fatalf("publish %q: %+v, %v", text, got, err)
 	}
 	return got.Seq

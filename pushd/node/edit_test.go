@@ -3,6 +3,7 @@
 package node_test
 
 import (
+	"bufio"
 	"bytes"
 	"fmt"
 	"io"
@@ -176,4 +177,59 @@ func TestEditsInRequestsAndStreams(t *testing.T) {
 	f("/v1/send", `{"group":"room","id":"a","replace":true,"data":1}`, 404, `"not_found"`)
 	f("/v1/erase", `{"user":"ann"}`, 200)
 	f("/v1/send", `{"group":"room","id":"b","replace":true,"data":1}`, 404, `"not_found"`)
+}
+
+func TestEditsAndDeletionsInAShard(t *testing.T) {
+	t.Parallel()
+	f := startSharded(t)
+	room := pushdapi.Send{Group: "eu:room"}
+	for _, text := range strings.Fields("a b c d") {
+		storeSoon(t, f.main, room, text)
+	}
+	publishText(t, f.gateway, pushdapi.Send{Group: "eu:room", ID: "b", Replace: true}, "B")
+	f.move("eu:")
+	storeSoon(t, f.gateway, room, "e")
+	c := read(t, f.gateway, "user=eu:ann&group=eu:room&resume=1", 0)
+	publishText(t, f.main, pushdapi.Send{Group: "eu:room", ID: "a", Replace: true}, "A")
+	c.next(`"replaced":true`)
+	deleteMessages(t, f.main, backend.Deletion{Group: "eu:room", ID: "c"})
+	c.next(`"type":"deleted"`)
+	check := func() {
+		t.Helper()
+		got := pagesOf(t, f.gateway, pushdapi.Page{Group: "eu:room", N: 3}, true)
+		if !slices.EqualFunc(got, strings.Fields("A B d e"), func(e entry, text string) bool { return e.Data == text }) {
+			t.Errorf("the history is %v", got)
+		}
+	}
+	check()
+	backup := backUp(t, f.gateway)
+	if !bytes.HasPrefix(backup, []byte("pushfleet store backup 2\n")) {
+		t.Errorf("the backup begins with %.30q", backup)
+	}
+	restore(t, f.gateway, backup)
+	f.ready(f.main, f.eu, f.gateway)
+	storeSoon(t, f.gateway, pushdapi.Send{User: "eu:bob"}, "the shard is open")
+	check()
+}
+
+func TestADeletedFrameIsNoMessageOfAnEventSource(t *testing.T) {
+	t.Parallel()
+	n := testnode.Start(t, withInbox)
+	waitUntilStored(t, n)
+	request, _ := http.NewRequestWithContext(t.Context(), "GET", "http://"+n.Client()+"/connect?user=ann", nil)
+	request.Header.Set("Accept", "text/event-stream")
+	response, err := http.DefaultClient.Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	deleteMessages(t, n, backend.Deletion{User: "ann", ID: "a"})
+	var before string
+	lines := bufio.NewScanner(response.Body)
+	for lines.Scan() && !strings.Contains(lines.Text(), `"type":"deleted"`) {
+		before = lines.Text()
+	}
+	if before != "event: deleted" {
+		t.Errorf("%q precedes %q", before, lines.Text())
+	}
 }

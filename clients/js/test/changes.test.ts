@@ -1,0 +1,76 @@
+// Pages from the newest message, edits and deletions, with and without a WebSocket, against the built node.
+import assert from "node:assert/strict";
+import { test } from "node:test";
+import { WebSocket } from "ws";
+import { serverApi } from "../src/backend.js";
+import type { Message, SocketClass, SubscriptionOptions } from "../src/index.js";
+import { publisher } from "../src/publish.js";
+import { connect } from "../src/rooms.js";
+import { withHistory } from "../src/views.js";
+import { needsNode, Pushd, until } from "./pushd.js";
+
+const into = (seen: string[]): SubscriptionOptions => ({
+  onMessage: m => seen.push(m.replaced ? `${m.id}=${m.data}` : String(m.id)),
+  onDelete: d => seen.push(`-${d.id}`),
+  onGap: gap => seen.push(gap.reason),
+});
+
+for (const transport of ["socket", "stream"]) {
+  test(`a room begins with its newest lines, and follows changes (${transport})`, needsNode, async t => {
+    const node = await Pushd.start(t, "--inbox", "1", "--knob", "groups.history=room", "--knob", "queue.bytes_max=16KiB");
+    const sender = publisher(`http://${node.private}`), api = serverApi(`http://${node.private}`);
+    const say = (id: string): Promise<unknown> => sender.send({ group: "room", class: "stored", id, data: "x".repeat(1500) });
+    for (const id of "abcdefgh") await say(id);
+    const open = (): ReturnType<typeof connect> => {
+      const push = connect(`http://${node.clients}/connect?user=ann`, { WebSocket: transport === "socket" ? WebSocket : false as unknown as SocketClass });
+      t.after(push.close);
+      return push;
+    };
+    const seen: string[] = [], room = open().subscribe("room", { ...into(seen), history: 5 }); // of which two fit into a page
+    const expect = async (list: string[], ...want: string[]): Promise<void> => {
+      await until(String(want), () => list.length >= want.length);
+      assert.deepEqual(list.splice(0), want);
+    };
+    await expect(seen, "d", "e", "f", "g", "h");
+    const away: string[] = [], leaving = open().subscribe("room", into(away));
+    await leaving.ready;
+    await say("i");
+    await expect(seen, "i");
+    await expect(away, "i");
+    leaving.close();
+
+    await sender.send({ group: "room", id: "d", replace: true, data: "new" });
+    await expect(seen, "d=new");
+    await api.delete({ group: "room", id: "b" });
+    await expect(seen, "-b");
+    open().subscribe("room", { ...into(away), pos: leaving.pos });
+    await expect(away, "d=new", "-b");
+
+    const newest = await api.groupMessages("room", { n: 6 });
+    assert.deepEqual([newest.messages.map(m => m.id).join(""), newest.more, newest.messages[0]?.replaced], ["defghi", true, true]);
+    const older = await room.history({ before: newest.messages[0]!.seq, n: 5 });
+    assert.deepEqual([older.messages.map(m => m.id), older.more], [["a", "c"], false]);
+    await assert.rejects(room.history({ n: 0 }), { code: "bad_field" });
+    await assert.rejects(sender.send({ group: "room", id: "b", replace: true, data: 1 }), { code: "not_found" });
+  });
+}
+
+test("a view ends with the latest changes, however fills and live frames cross", async () => {
+  const seen: string[] = [], line = { seq: 1, id: "a", time: 1, data: 0 };
+  const edit = (edited: number): Message => ({ id: "a", replaced: true, time: 1, storeSeq: 1, edited, data: edited });
+  let live: SubscriptionOptions = {}, entries: object[] = [line];
+  const history = (): Promise<never> => Promise.resolve({ messages: entries, more: false, missed: false } as never);
+  const subscribe = (handlers: SubscriptionOptions) => {
+    live = handlers;
+    return { ready: Promise.resolve(), pos: "", close: () => undefined, history };
+  };
+  await withHistory(subscribe, { ...into(seen), onGap: undefined, history: 30 }, () => false, () => false).ready;
+  entries = [{ ...edit(3), seq: 3, store_seq: 1 }, { seq: 5, type: "deleted", id: "b", upto: 5 }];
+  await live.onGap?.({ reason: "replay" });
+  await live.onGap?.({ reason: "replay" });
+  await live.onMessage?.(edit(2));
+  await live.onMessage?.({ id: "b", storeSeq: 4, time: 4, data: "deleted meanwhile" });
+  await live.onMessage?.({ id: "b", storeSeq: 6, time: 6, data: "another with that ID" });
+  await live.onMessage?.(edit(7));
+  assert.deepEqual(seen, ["a", "a=3", "-b", "b", "a=7"]);
+});
