@@ -68,7 +68,8 @@ var assumptions = map[string]assumed{
 			"pushctl top --by wait | grep -Eq ' u-1 +ws +64 '",
 		},
 	},
-	"history.md": {prepare: shell(`curl -f 127.0.0.1:7401/v1/send -d '{"user":"u-1042","class":"stored","id":"bill-1","data":1}'`)},
+	"history.md":         {node: gw1},
+	"missing-message.md": {prepare: shell(`curl -f 127.0.0.1:7401/v1/send -d '{"user":"u-1042","class":"stored","id":"bill-1","data":1}'`)},
 	"slow-clients.md": {
 		prepare: connect("user=u1"),
 		replace: []string{"0.1.1", `$(curl -s 127.0.0.1:7401/v1/users/u1 | sed 's/.*"conn":"\([^"]*\)".*/\1/')`},
