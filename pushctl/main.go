@@ -25,7 +25,7 @@ func main() { os.Exit(app.Run(os.Args[1:], app.Host(), commands()...)) }
 func commands() []app.Command {
 	return []app.Command{
 		status.Status, conns.Stats, conns.Top, diagnose.Why, conns.User, conns.Closed, status.Timeline, fleet.Knob,
-		check.Check, conns.Conn, conns.Trace, conns.Message, conns.Inbox, status.Store, rec.Rec, diagnose.Bundle, linuxCommand("export"),
+		check.Check, conns.Conn, conns.Trace, conns.Message, conns.Group, conns.Inbox, status.Store, rec.Rec, diagnose.Bundle, linuxCommand("export"),
 		conns.Kick, conns.Revoke, storage.Delete, storage.Erase, storage.Wipe,
 		linuxCommand("init"), setup.Join, setup.Invite, linuxCommand("readdress"), linuxCommand("backup"), linuxCommand("restore"), linuxCommand("recover"), fleet.Trust, fleet.Rotate, shards.Shards,
 		fleet.Apply, fleet.Config, fleet.Domain, fleet.Nodes, fleet.Keeper, fleet.Upgrade, fleet.Restart, fleet.Drain, fleet.Undrain, fleet.Rebalance,

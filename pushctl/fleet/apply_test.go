@@ -136,6 +136,7 @@ func TestExportWithAnOverlayMakesAnotherFleet(t *testing.T) {
 		"webhook": "# a comment\nurl = '" + backEnd.URL + "'\nsecrets = ['" + hookSecret + "']\nheaders = { Authorization = 'Bearer s3cret' }",
 		"apps":    "[chat]\n[shop]\nurl = '" + secrets["apps.shop.url"] + "'\nsecrets = ['" + hookSecret + "']",
 		"pusher":  "[legacy]\nid = '1'\nkey = 'public'\nsecrets = ['s3cret-s3cret-s3cret']\nclient_events = true",
+		"groups":  "['*:chat:*']\nhistory = true\nmessages_max = 100000\nage_max = '90d'\n['a.b:*']\npublic = false\nretain = 'stored'",
 		"allow":   "127.0.0.0/8", "deny": "192.0.2.0/24, 198.51.100.7 # scanners",
 		"settings": "listen_tls = [':443']\npresence.groups = ['room:*']\nauth.jwt.leeway = '20s'",
 		"acme":     "domains = ['push.example.com']\ndirectory = '" + issuer.URL + "'\neab_key_id = 'id'\neab_key = '" + secrets["domains.push.example.com.eab_key"] + "'",
@@ -158,7 +159,8 @@ func TestExportWithAnOverlayMakesAnotherFleet(t *testing.T) {
 
 	exported := production.export()
 	production.exports(exported)
-	for _, part := range []string{"\n[\"region=eu\"]\nauth.jwt.leeway = \"30s\"\n", "presence.groups = { omit = true }", "[domains.\"push.example.com\"]", "[tokens.shop]", "[fleet.config.apps.chat]"} {
+	for _, part := range []string{"\n[\"region=eu\"]\nauth.jwt.leeway = \"30s\"\n", "presence.groups = { omit = true }", "[domains.\"push.example.com\"]", "[tokens.shop]", "[fleet.config.apps.chat]",
+		"[fleet.config.groups.\"*:chat:*\"]\nage_max = \"90d\"\nhistory = true\nmessages_max = 100000\n"} {
 		if !strings.Contains(exported, part) || strings.Contains(exported, "user.sessions_max") {
 			t.Errorf("the export lacks %q, or has a temporary value", part)
 		}
@@ -191,6 +193,9 @@ role = "read"
 		"\n[fleet.config.apps.chat]\n", "", `role = "admin"`, `role = "read"`).Replace(exported))
 	staging.holds("queue.messages_max", "512")
 	staging.holds("app.shop.conns_max", "500")
+	if p, err := staging.node.API.GroupPolicy(t.Context(), "acme:chat:7"); err != nil || !p.History || p.MessagesMax != 100000 {
+		t.Errorf("the policy is %+v, %v", p, err)
+	}
 
 	applied := staging.revision()
 	if again := staging.run("apply --prune "+files, 0, "nothing to change"); strings.Contains(again, "secret of") || staging.revision() != applied {

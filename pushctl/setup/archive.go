@@ -15,7 +15,8 @@ import (
 )
 
 const (
-	archiveFormat = 3
+	archiveFormat        = 3
+	formatWithLastValues = 4 // only a backup that has some, so that release 0.9.0 reads the others
 
 	passphraseMin = 16        // bytes
 	scryptCost    = 16        // 64 MiB, which a small host can spare
@@ -34,6 +35,8 @@ type manifest struct {
 	WithoutCA bool `json:"without_ca,omitempty"`
 	// Revocations has the lines of a node's record of revocations.
 	Revocations string `json:"revocations,omitempty"`
+	// LastValues has the last values of the groups with retain = "stored".
+	LastValues string `json:"last_values,omitempty"`
 }
 
 // writeArchive verifies the store's backup while it copies it.
@@ -100,8 +103,8 @@ func readDecrypted(r io.Reader, use func(*manifest, io.Reader) error) (*manifest
 	if err := decoder.Decode(m); err != nil {
 		return nil, fmt.Errorf("the file is truncated or damaged: %w", err)
 	}
-	if m.Format < 1 || m.Format > archiveFormat {
-		return nil, fmt.Errorf("the file has format version %d, but this pushctl reads up to version %d", m.Format, archiveFormat)
+	if m.Format < 1 || m.Format > formatWithLastValues {
+		return nil, fmt.Errorf("the file has format version %d, but this pushctl reads up to version %d", m.Format, formatWithLastValues)
 	}
 	m.upgrade()
 	return m, use(m, io.MultiReader(decoder.Buffered(), r))

@@ -34,7 +34,7 @@ func FuzzArchive(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if m.Format < 1 || m.Format > archiveFormat || m.Format == formatWithoutCA && !m.WithoutCA {
+		if m.Format < 1 || m.Format > formatWithLastValues || m.Format == formatWithoutCA && !m.WithoutCA {
 			t.Errorf("accepted format %d", m.Format)
 		}
 		_, err = readDecrypted(bytes.NewReader(data[:len(data)-1]), (*manifest).verify)

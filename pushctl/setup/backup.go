@@ -21,7 +21,7 @@ func Backup(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "backup", Category: "fleet", Usage: "back up the whole fleet to one encrypted file",
 		UsageText: "pushctl backup [FILE] [--passphrase-file FILE] [--keep N] [--force] …",
-		Description: `The file has the keepers' state, the configuration, the revocations and the stored messages of all shards. Without FILE, it is written to /var/backups/pushfleet, and the oldest backups there are deleted.
+		Description: `The file has the keepers' state, the configuration, the revocations, the stored last values and the stored messages of all shards. Without FILE, it is written to /var/backups/pushfleet, and the oldest backups there are deleted.
 
 In a fleet from "pushctl init", run this command as root on a host with a keeper. The file then has the CA too, and "pushctl init --restore" restores it. Any other fleet needs the admin role and --passphrase-file, and "pushctl restore" restores it.
 
@@ -153,9 +153,12 @@ func (h *host) writeBackup(ctx context.Context, o *app.Options, w io.Writer, pas
 	return m.write(ctx, o, w, node, passphrase)
 }
 
-// write adds the revocations and the messages of all shards to the manifest.
+// write adds the revocations, the last values and the messages of all shards to the manifest.
 func (m *manifest) write(ctx context.Context, o *app.Options, w io.Writer, node *pushdapi.Client, passphrase string) error {
 	if err := m.addRevocations(ctx, node); err != nil {
+		return err
+	}
+	if err := m.addLastValues(ctx, node); err != nil {
 		return err
 	}
 	if !m.HasStore {

@@ -178,7 +178,7 @@ func (h *host) restore(o *app.Options, c *cli.Context) error {
 	if err == nil {
 		err = h.once(&r.Done, stepKeepers, func() error { return h.restoreKeepers(c.Context, o) })
 	}
-	if err == nil && h.backup.Revocations != "" {
+	if err == nil && (h.backup.Revocations != "" || h.backup.LastValues != "") {
 		err = h.restoreRevocations(c.Context, o)
 	}
 	var joins []string

@@ -96,6 +96,11 @@ func restoreFleet(f *app.Fleet, c *cli.Context) error {
 			return app.Partial(fmt.Errorf("%w; correct that, and repeat this command", err))
 		}
 	}
+	if !r.DryRun {
+		if err := m.spreadLastValues(ctx, f); err != nil {
+			return app.Partial(fmt.Errorf("%w; correct that, and repeat this command", err))
+		}
+	}
 	if m.HasStore && !r.DryRun {
 		if err := restoreAllShards(ctx, f, node, file, passphrase, r.All); err != nil {
 			return app.Partial(fmt.Errorf("not all messages were restored: %w; correct that, and repeat this command", err))

@@ -42,7 +42,7 @@ func (m *manifest) spreadRevocations(ctx context.Context, f *app.Fleet, node *pu
 	return err
 }
 
-// restoreRevocations starts the node, which is not ready for clients during a restore.
+// restoreRevocations starts the node, which is not ready for clients during a restore. It also restores the last values.
 func (h *host) restoreRevocations(ctx context.Context, o *app.Options) error {
 	node := h.localNode(o)
 	defer node.Close()
@@ -53,5 +53,8 @@ func (h *host) restoreRevocations(ctx context.Context, o *app.Options) error {
 	if err != nil {
 		return err
 	}
-	return h.backup.restoreRevocations(ctx, node)
+	if err := h.backup.restoreRevocations(ctx, node); err != nil {
+		return err
+	}
+	return h.backup.restoreLastValues(ctx, node)
 }

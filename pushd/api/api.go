@@ -44,7 +44,7 @@ type Server struct {
 	batches  sync.Pool     // of *batch
 	largeJob chan struct{} // held while a job with a large body starts, to limit its memory
 	lists    memberLists
-	repeated []route    // on other nodes: those with a name in their path
+	repeated []route    // on other nodes: the list of groups, and those with a name in their path
 	summing  sync.Mutex // held by sumInbox, to limit its memory
 }
 
@@ -58,6 +58,6 @@ func New(b *broker.Broker) *Server {
 		messages: sync.Pool{New: func() any { return new(message.Message) }},
 		batches:  sync.Pool{New: func() any { return new(batch) }},
 	}
-	p.repeated = slices.DeleteFunc(p.routes(), func(t route) bool { return !strings.Contains(t.path, "{") })
+	p.repeated = slices.DeleteFunc(p.routes(), func(t route) bool { return !strings.Contains(t.path, "{") && t.path != "/v1/groups" })
 	return p
 }

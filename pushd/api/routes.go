@@ -75,6 +75,9 @@ func (p *Server) routes() []route {
 			p.follow(w, r, n.user, []string{n.group}, false)
 		}},
 		{"GET", "/v1/groups/{group}/messages", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.serveHistory(w, r, n.group, true) }},
+		{"GET", "/v1/groups", keeperapi.CallGroups, p.serveGroups},
+		{"GET", "/v1/groups/{group}/policy", keeperapi.CallGroups, p.servePolicy},
+		{"GET", "/v1/groups/{group}/last", keeperapi.CallGroups, p.serveLast},
 		{"GET", "/v1/groups/{group}/members", keeperapi.CallGroups, func(w http.ResponseWriter, r *http.Request, n names) { p.serveMembers(w, r, n.group) }},
 		{"PUT", "/v1/groups/{group}/members/{user}", keeperapi.CallGroups, p.addMember},
 		{"DELETE", "/v1/groups/{group}/members/{user}", keeperapi.CallGroups, p.removeMember},
@@ -124,7 +127,7 @@ func serveOne(w http.ResponseWriter, r *http.Request, routes []route) {
 // match reads the names in a path.
 func (t *route) match(u *url.URL) (n names, ok bool) {
 	if !strings.Contains(t.path, "{") {
-		return n, true // the mux has compared it
+		return n, u.Path == t.path
 	}
 	want, path := strings.Split(t.path, "/"), strings.Split(u.EscapedPath(), "/")
 	if len(want) != len(path) {
@@ -176,7 +179,7 @@ func (t *route) allowed(w http.ResponseWriter, r *http.Request, n names) {
 	if t.call != "" {
 		err = grant.NeedCall(t.call)
 	}
-	if err == nil && strings.HasSuffix(t.path, "/messages") { // payloads are not for the role read
+	if err == nil && (strings.HasSuffix(t.path, "/messages") || strings.HasSuffix(t.path, "/last")) { // payloads are not for the role read
 		err = grant.NeedRole(keeperapi.RolePublish)
 	}
 	if err == nil && ofGroup {

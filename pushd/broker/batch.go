@@ -183,7 +183,7 @@ func (b *batch) encode(s *message.Message, user *message.Text, transit slab.Age)
 		}
 		meta.ID = place
 	}
-	if s.TTL > 0 {
+	if s.TTL > 0 && s.TTL <= message.QueueTTLMax {
 		meta.Deadline = max(1, reactor.MS(b.at+int64(s.TTL))) // 0 would be none
 	}
 	if s.Key.Given() {

@@ -47,6 +47,11 @@ func (p *Broker) Check(m *message.Message, all bool) error {
 	if len(m.Groups) > GroupsMax {
 		return message.BadField("the message has %d groups, the limit is %d; send to fewer at a time", len(m.Groups), GroupsMax)
 	}
+	if m.TTL > message.QueueTTLMax {
+		if err := p.checkLongTTL(m); err != nil {
+			return err
+		}
+	}
 	if stores(m) && !p.HasStore() {
 		p.count(&Counts{Totals: pushdapi.Totals{Unstored: uint64(m.Weight())}})
 		return ErrNoStore

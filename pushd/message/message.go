@@ -13,8 +13,12 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/push"
 )
 
-// TTLMax limits a message's time to live, because deadlines use a wrapping 32-bit clock of milliseconds.
-const TTLMax = 7 * 24 * time.Hour
+// TTLMax limits a message's time to live. It is the longest possible retention.
+const TTLMax = 365 * 24 * time.Hour
+
+// QueueTTLMax is the longest time to live that a queue applies, because its deadlines use a wrapping 32-bit clock of
+// milliseconds. Only a message that is kept for longer may have a longer one.
+const QueueTTLMax = 7 * 24 * time.Hour
 
 // AckTimeoutMax limits the time after which an unacknowledged message is reported.
 const AckTimeoutMax = 24 * time.Hour

@@ -47,7 +47,7 @@ func (n *Node) startPorts() error {
 		Recorder: n.recorder, Timeline: n.journal.Timeline, GrantCheck: n.grants.Add, Acknowledge: n.assessor.Acknowledge,
 		Tap: mirror{n.shared.Meters.Tap}, TeeSecretFile: credentials.TeeSecretFile(&n.cfg),
 		Upgrade: n.Upgrade, Drainer: n.drainer, Restart: n.restart, Store: n.storeMaintenance(), Wipe: n.eraser.Wipe,
-		Knobs: n.knobs.registry, VetKnob: n.preflight.LocalKnob, Revocations: n.revocations,
+		Knobs: n.knobs.registry, VetKnob: n.preflight.LocalKnob, Revocations: n.revocations, LastValues: n.lastValues,
 		Settings: func() []pushdapi.Setting {
 			return n.cfg.Explain(cmp.Or(n.converge.Adopted(), &n.cfg), n.knobs.started, n.knobs.registry.List())
 		}})

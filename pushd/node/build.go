@@ -113,6 +113,7 @@ func (n *Node) buildGateway() error {
 	if err != nil {
 		return err
 	}
+	n.buildLastValues(routes)
 	n.tokens, err = n.cfg.Verifier(n.items.ReloadKeys, n.log)
 	if err != nil {
 		return err

@@ -34,7 +34,8 @@ func (n *Node) openItems() error {
 		Required: n.cfg.RequiredItems(), TLSHosts: n.cfg.TLSHosts(), Files: n.cfg.ItemFiles(), ReadFile: textfile.ReadRaw, Log: n.log,
 		CheckApps: func(names []string) error { return n.knobs.queue.Apps.Fits(n.cfg.WithOwnApps(names)) }})
 	n.items.OnChange(n.applyItems)
-	n.preflight = &preflight.Checker{Node: &n.cfg, Life: n.life, Items: n.items, Listeners: n.listeners, StoreKnobs: n.knobs.inbox, Alone: n.member.Alone}
+	n.preflight = &preflight.Checker{Node: &n.cfg, Life: n.life, Items: n.items, Listeners: n.listeners, StoreKnobs: n.knobs.inbox, Alone: n.member.Alone,
+		HasLastRelease: n.hasLastRelease}
 	return n.items.Open()
 }
 
@@ -78,6 +79,7 @@ func withoutWebhooks(apps []*pusher.App) (silent []*pusher.App) {
 // applyItems hands the items that have no files to the parts of the node that exist. Each part ignores an unchanged item.
 func (n *Node) applyItems() {
 	n.knobs.queue.Apps.Replace(n.cfg.WithOwnApps(n.items.AppNames()))
+	n.knobs.router.Policies.SetTable(n.items.Groups.Get())
 	if n.shared == nil {
 		return
 	}

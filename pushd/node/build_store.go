@@ -86,7 +86,7 @@ func (n *Node) reportUnacked(m *store.Message) (done func() bool, err error) {
 
 func (n *Node) buildEraser() {
 	n.eraser = erase.New(erase.Config{Node: n.cfg.NodeName, StateDir: n.cfg.StateDir, Dir: filepath.Join(n.cfg.StateDir, "inbox"), External: n.cfg.Fleet.NATS != "", Log: n.log,
-		Record: n.revocations, AgeMax: n.knobs.inbox.Age.Get,
+		Record: n.revocations, AgeMax: n.longestAge,
 		Replica: n.member.Replica, OwnsReplica: n.member.OwnsReplica, Shard: n.cfg.Fleet.Shard, Shards: n.inbox.Names, Inbox: n.inbox.Await,
 		Peers: n.peers.Names, Stopped: n.member.Stopped, MayMeetLastRelease: n.mayMeetLastRelease, Ask: n.peers.Asker.AskOne, Forget: n.conns.Forget, SendOrders: n.publish.SendOrders})
 	if n.api.Jobs != nil {

@@ -5,6 +5,7 @@ import (
 	"os"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/config/grouppolicy"
 	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/pushd/api/admin"
 	"github.com/pushfleet/pushfleet/pushd/broker"
@@ -88,7 +89,7 @@ func (k knobs) followMemory(memory int64) {
 
 func newKnobs(connsMax int64) knobs {
 	r := knob.NewRegistry()
-	return knobs{
+	k := knobs{
 		registry: r,
 		reactor:  reactor.NewKnobs(r),
 		router:   router.NewKnobs(r),
@@ -118,6 +119,12 @@ func newKnobs(connsMax int64) knobs {
 		drain: r.Duration(knob.Spec{Name: "drain.window", Risk: knob.Medium,
 			Help: "Period over which a node gradually closes its connections when it shuts down. During a drain, this is also how long each client has to disconnect after it is asked to. A node of a fleet drains before it shuts down, and accepts connections for one and a half times this period."}, 5*time.Second, 0, 10*time.Minute),
 	}
+	policies, inbox := k.router.Policies, k.inbox
+	policies.StoreLimit = func() grouppolicy.Limit {
+		return grouppolicy.Limit{Messages: inbox.Messages.Get(), Age: inbox.Age.Get()}
+	}
+	k.inbox.Groups = func() grouppolicy.Limits { return policies.Table().Limits() }
+	return k
 }
 
 // messageSpace is the address space of messages.

@@ -42,6 +42,7 @@ import (
 	"github.com/pushfleet/pushfleet/pushd/control/tune"
 	"github.com/pushfleet/pushfleet/pushd/control/webhooks"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
+	"github.com/pushfleet/pushfleet/pushd/gateway/retained"
 	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/gateway/tickets"
@@ -94,6 +95,7 @@ type Node struct {
 	ticketFile  *tlsfile.Tickets // nil without --tls-ticket-secret-file
 	pusher      pusherParts
 	revocations *revocation.Record
+	lastValues  *retained.File
 
 	// Back ends and operators.
 	publish  *broker.Broker

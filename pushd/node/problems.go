@@ -25,6 +25,7 @@ func (n *Node) problems() (all []pushdapi.Problem) {
 		n.eraser.Problem(),
 		n.items.FileProblem(n.ticketFile.Failing(time.Now())),
 		n.revocationProblem(),
+		n.lastValuesProblem(),
 		n.pusher.problem(),
 		tune.BudgetProblem(n.knobs.registry, n.cfg.MemoryLimit),
 	} {

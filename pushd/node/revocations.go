@@ -31,7 +31,7 @@ func (n *Node) openRevocations() (err error) {
 
 // dataAge is revocation.Config.DataAge. A restore begins the retention of a message anew.
 func (n *Node) dataAge() time.Duration {
-	return max(2*n.knobs.inbox.Age.Get(), n.knobs.router.RetainTTL.Get(), 24*time.Hour)
+	return max(2*n.longestAge(), n.knobs.router.Policies.RetainTTL.Get(), 24*time.Hour)
 }
 
 // applyCopied applies another node's entry to the connections that were opened before it came.

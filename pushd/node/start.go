@@ -7,13 +7,11 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
-	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/internal/timing/pulse"
 	"github.com/pushfleet/pushfleet/pushd/control/lifecycle"
 	"github.com/pushfleet/pushfleet/pushd/control/loops"
 	"github.com/pushfleet/pushfleet/pushd/gateway/admission"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
-	"github.com/pushfleet/pushfleet/pushd/gateway/session"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/rooms"
 )
 
@@ -36,7 +34,7 @@ func (n *Node) Start(ctx context.Context) error {
 		_ = first.Do(ctx, first.Table.Meter().Upgraded) // a stopped loop need not count
 		n.runBackground(n.admin.UpdateCounters)
 	}
-	n.runBackground(n.housekeep, n.figures.Watch, n.publish.TellPresence, n.publish.PublishForClients, n.pusher.counts.Run, n.items.Watch, n.revocations.Run, n.eraser.RunSweeps)
+	n.runBackground(n.housekeep, n.figures.Watch, n.publish.TellPresence, n.publish.PublishForClients, n.pusher.counts.Run, n.items.Watch, n.revocations.Run, n.eraser.RunSweeps, n.lastValues.Run)
 	if n.tokens != nil {
 		n.runBackground(n.tokens.Watch)
 	}
@@ -84,6 +82,9 @@ func (n *Node) runBackground(tasks ...func(stop <-chan struct{})) {
 // open takes all addresses, and the state of the embedded keeper.
 func (n *Node) open() error {
 	n.started = time.Now()
+	if err := n.lastValues.Load(); err != nil {
+		return err
+	}
 	n.events.Start()
 	n.pusher.hooks.Start()
 	if err := n.startLoops(); err != nil {
@@ -121,7 +122,7 @@ func (n *Node) startLoops() error {
 	if err := n.loops.Start(setup); err != nil {
 		return err
 	}
-	n.knobs.registry.OnChange(n.knobs.session.PublicGroups.Name(), func(knob.State) { n.loops.Each((*session.Table).CloseUnauthorized) })
+	n.followPolicies()
 	return nil
 }
 
@@ -141,6 +142,7 @@ func (n *Node) listenAfterJoining(ctx context.Context) error {
 func (n *Node) openState() {
 	n.journal.Open(n.cfg.StateDir, n.heir != nil, n.loops.Clients())
 	n.assessor.Open()
+	n.lastValues.Open()
 	n.recorder.Start()
 	if n.heir != nil {
 		n.member.Inherit()

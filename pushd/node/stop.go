@@ -79,6 +79,7 @@ func (n *Node) shutDown(ctx context.Context) error {
 	n.life.Enter(lifecycle.Stopped)
 	n.journal.Stopped()
 	n.assessor.Close()
+	n.lastValues.Close()
 	n.journal.Timeline.Close()
 	n.log.Info("stopped", "connections", open, "cut_off", left, "took", time.Since(begin).Round(time.Millisecond).String())
 	return n.free()

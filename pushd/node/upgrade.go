@@ -96,8 +96,14 @@ func (n *Node) checkInstalled() error {
 	if err == nil && isOldest && n.revocations.HasEdits() {
 		return fmt.Errorf("the installed pushd is release %s, which would lose the messages that were edited: install the newer release again", build.Oldest)
 	}
+	if err == nil && isOldest && len(n.items.Groups.Get()) > 0 {
+		return fmt.Errorf("the installed pushd is release %s, which ignores the item groups, with its rights, limits and stored last values: install the newer release again, or first run pushctl config unset groups", build.Oldest)
+	}
 	return err
 }
+
+// hasLastRelease reports whether another node runs release 0.9.0.
+func (n *Node) hasLastRelease() bool { return n.fleet != nil && n.fleet.HasLastRelease() }
 
 // rollbackTime is how long a node keeps its positions valid for release 0.9.0, after it has last met that release.
 const rollbackTime = time.Hour
@@ -152,6 +158,7 @@ func (n *Node) closeState(ctx context.Context) {
 	n.tuner.Close()
 	n.recorder.Close("handed over to a new process in an upgrade")
 	n.assessor.Close()
+	n.lastValues.Close()
 	n.journal.Timeline.Close()
 	n.member.Close()
 	n.keepers.HandOver(ctx)

@@ -160,6 +160,11 @@ export interface Erased extends Coverage { messages: number; follows: number }
 export interface Wiped { complete: boolean; upto?: string }
 
 export interface Members extends Coverage { count: number; members: { user: string; connections: number }[]; more?: boolean }
+export interface Groups extends Coverage { groups: { group: string; connections: number }[]; more?: boolean }
+/** `time` is that of the publish, in milliseconds since 1970. */
+export interface LastValue { id?: string; event?: string; from?: string; data: unknown; time: number; expires: string }
+/** `pattern` names the table of the configuration item `groups` that applies. */
+export interface Policy { pattern?: string; history: boolean; presence: boolean; public: boolean; messages_max: number; age_max_seconds: number; retain: "memory" | "stored"; retain_ttl_seconds: number }
 export interface Moved extends Coverage { connections: number; refused?: string }
 export interface Followed extends Coverage { groups: string[] }
 export interface Kicked extends Coverage { kicked: number }
@@ -185,6 +190,10 @@ export interface ServerApi {
   readonly endLogin: (user: string, sid: string, duration: string) => Promise<Kicked>;
   /** Lists up to 1,000 users whose names sort after a name. */
   readonly members: (group: string, after?: string) => Promise<Members>;
+  /** Lists up to 1,000 groups with members whose names begin with a prefix and sort after a name. */
+  readonly groups: (prefix?: string, after?: string) => Promise<Groups>;
+  readonly lastValue: (group: string) => Promise<LastValue | undefined>;
+  readonly policy: (group: string) => Promise<Policy>;
   readonly addMember: (group: string, user: string) => Promise<Moved>;
   readonly removeMember: (group: string, user: string) => Promise<Moved>;
   /** These three return the groups to which the user has a durable subscription. Repeat a change if the list has `unanswered_nodes`. */
@@ -329,6 +338,9 @@ export function serverApi(nodes: string | string[], options: Options = {}): Serv
     erasePrefix: prefix => call("POST", ["erase"], {}, { prefix, all: true }),
     wiped: () => call("GET", ["wipe"]),
     members: (group, after) => call("GET", ["groups", group, "members"], { after }),
+    groups: (prefix, after) => call("GET", ["groups"], { prefix, after }),
+    lastValue: async group => (await call<{ message?: LastValue }>("GET", ["groups", group, "last"])).message,
+    policy: group => call("GET", ["groups", group, "policy"]),
     addMember: (group, user) => call("PUT", ["groups", group, "members", user]),
     removeMember: (group, user) => call("DELETE", ["groups", group, "members", user]),
     follows: user => follows("GET", "users", user, "groups"),

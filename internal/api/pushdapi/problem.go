@@ -24,31 +24,32 @@ const (
 
 // The codes of the problems that a node detects by itself, and not from its metrics.
 const (
-	ProblemNameTaken        = "name_taken"        // another process is connected to the keepers under the node's name
-	ProblemFleetFull        = "fleet_full"        // the fleet has as many nodes as can be linked
-	ProblemCannotJoin       = "cannot_join"       // the embedded NATS server does not start, or a new node cannot reach the keepers
-	ProblemIsolated         = "isolated"          // the other nodes are linked, and this node reaches none of them
-	ProblemSecondStore      = "second_store"      // the node's store is not the one that the keepers have recorded
-	ProblemNATSUnreachable  = "nats_unreachable"  // no connection to the external NATS
-	ProblemStoreUnavailable = "store_unavailable" // stored messages cannot be written or read
-	ProblemStoreUnused      = "store_unused"      // the node has a store on disk, but the fleet runs without a store
-	ProblemStoreReplaced    = "store_replaced"    // a new generation of the store has begun, and may lack messages
-	ProblemStoreDamaged     = "store_damaged"     // the node's copy of the store fails its checksums
-	ProblemEraseFailed      = "erase_failed"      // deleted data is still on the node's disk
-	ProblemNATSPayload      = "nats_payload"      // the external NATS cannot store the largest allowed message
-	ProblemSyncUnsafe       = "store_sync_unsafe" // three replicas confirm messages before they are on disk
-	ProblemStoreMemoryLow   = "store_memory_low"  // the store's indexes take too much of the memory limit
-	ProblemRetention        = "retention_pending" // the store does not have the configured retention
-	ProblemStoreNotGrown    = "store_not_grown"   // three hosts have joined, but the store still has one replica
-	ProblemSettingsPending  = "settings_pending"  // the node cannot apply the item "settings"
-	ProblemConfigMissing    = "config_missing"    // the keepers have not given an item of --require-config
-	ProblemCertificateName  = "certificate_name"  // no certificate covers the name that clients connect to
-	ProblemBudgetTooHigh    = "budget_too_high"   // a memory knob exceeds the limit of the control group
-	ProblemWeakSecret       = "weak_secret"       // an application has a short secret
-	ProblemRecorderPaused   = "recorder_paused"   // the recorder cannot write
-	ProblemLogBlocked       = "log_blocked"       // the node drops log lines, because their reader is blocked
-	ProblemOrdersFull       = "orders_full"       // the node cannot record bans, logouts or membership overrides
-	ProblemFileRefused      = "file_refused"      // the node cannot load a changed file of an item
+	ProblemNameTaken        = "name_taken"          // another process is connected to the keepers under the node's name
+	ProblemFleetFull        = "fleet_full"          // the fleet has as many nodes as can be linked
+	ProblemCannotJoin       = "cannot_join"         // the embedded NATS server does not start, or a new node cannot reach the keepers
+	ProblemIsolated         = "isolated"            // the other nodes are linked, and this node reaches none of them
+	ProblemSecondStore      = "second_store"        // the node's store is not the one that the keepers have recorded
+	ProblemNATSUnreachable  = "nats_unreachable"    // no connection to the external NATS
+	ProblemStoreUnavailable = "store_unavailable"   // stored messages cannot be written or read
+	ProblemStoreUnused      = "store_unused"        // the node has a store on disk, but the fleet runs without a store
+	ProblemStoreReplaced    = "store_replaced"      // a new generation of the store has begun, and may lack messages
+	ProblemStoreDamaged     = "store_damaged"       // the node's copy of the store fails its checksums
+	ProblemEraseFailed      = "erase_failed"        // deleted data is still on the node's disk
+	ProblemNATSPayload      = "nats_payload"        // the external NATS cannot store the largest allowed message
+	ProblemSyncUnsafe       = "store_sync_unsafe"   // three replicas confirm messages before they are on disk
+	ProblemStoreMemoryLow   = "store_memory_low"    // the store's indexes take too much of the memory limit
+	ProblemRetention        = "retention_pending"   // the store does not have the configured retention
+	ProblemStoreNotGrown    = "store_not_grown"     // three hosts have joined, but the store still has one replica
+	ProblemSettingsPending  = "settings_pending"    // the node cannot apply the item "settings"
+	ProblemConfigMissing    = "config_missing"      // the keepers have not given an item of --require-config
+	ProblemCertificateName  = "certificate_name"    // no certificate covers the name that clients connect to
+	ProblemBudgetTooHigh    = "budget_too_high"     // a memory knob exceeds the limit of the control group
+	ProblemWeakSecret       = "weak_secret"         // an application has a short secret
+	ProblemRecorderPaused   = "recorder_paused"     // the recorder cannot write
+	ProblemLogBlocked       = "log_blocked"         // the node drops log lines, because their reader is blocked
+	ProblemOrdersFull       = "orders_full"         // the node cannot record bans, logouts or membership overrides
+	ProblemLastValues       = "last_values_unsaved" // the node cannot write the stored last values
+	ProblemFileRefused      = "file_refused"        // the node cannot load a changed file of an item
 )
 
 // Ready reports whether the node should get new connections.

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/config/grouppolicy"
 	"github.com/pushfleet/pushfleet/internal/text/netlist"
 	"github.com/pushfleet/pushfleet/internal/text/textfile"
 )
@@ -26,6 +27,7 @@ const (
 	Pusher        = "pusher"
 	Allow         = "allow"
 	Deny          = "deny"
+	Groups        = "groups"
 	Settings      = "settings"
 	ACME          = "acme"
 	ACMEChallenge = "acme_proof"
@@ -70,6 +72,8 @@ func All() []Item {
 			Secret: []string{"secrets", "webhook_url", "webhook_headers"}},
 		{Name: Allow, Help: "the only networks from which clients may connect", Form: FormList, describe: describeNetworks},
 		{Name: Deny, Help: "networks from which clients are refused", Form: FormList, describe: describeNetworks},
+		{Name: Groups, Help: "history, presence, public access and limits of groups, by pattern (TOML)", Form: FormTable, Named: true,
+			Public: grouppolicy.Fields(), describe: describeGroups},
 		{Name: Settings, Help: "listeners, CORS, presence and other start settings (TOML)", Form: FormTable, describe: describeSettings},
 		{Name: ACME, Help: "domains and their issuers; see pushctl domain (TOML)", Form: FormTable, Named: true,
 			Public: []string{"directory", "email", "eab_key_id"}, Secret: []string{"ca", "eab_key"}, describe: describeACME},
@@ -233,6 +237,13 @@ func describeNetworks(content []byte) (lines []Line, err error) {
 		lines = append(lines, Line{Text: p.String()})
 	}
 	return lines, err
+}
+
+func describeGroups(content []byte) ([]Line, error) {
+	if _, err := grouppolicy.Parse(content); err != nil {
+		return nil, err
+	}
+	return Item{Named: true, Public: grouppolicy.Fields()}.describeTOML(content)
 }
 
 // Dialects lists the client protocols of other products. Each has the name of the item that configures it.

@@ -185,6 +185,7 @@ func Rules() []Rule {
 		rule("tee_forgotten", Operations, warning, "still mirrored", "pushctl tee status", "TeeForgotten").onNode(0, teeForgotten),
 		rule(pushdapi.ProblemRecorderPaused, Operations, warning, "recorder paused", "pushctl rec status", "RecorderPaused"),
 		rule(pushdapi.ProblemOrdersFull, Operations, warning, "bans or logouts refused", "pushctl knob get orders.max", "NodeWarning"),
+		rule(pushdapi.ProblemLastValues, Operations, warning, "last values not saved", "", "NodeWarning"),
 		rule(pushdapi.ProblemLogBlocked, Operations, warning, "log blocked", "", "NodeWarning"),
 
 		effect("connects_refused", Clients, "refuses clients"),

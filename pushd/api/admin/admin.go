@@ -15,6 +15,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/internal/diagnosis/timeline"
 	"github.com/pushfleet/pushfleet/internal/metrics/prom"
+	"github.com/pushfleet/pushfleet/pushd/gateway/retained"
 	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/meter/stats"
 	"github.com/pushfleet/pushfleet/pushd/meter/traffic"
@@ -89,6 +90,8 @@ type Config struct {
 	Store Store
 	// Revocations is the node's record; nil stands for an empty one.
 	Revocations *revocation.Record
+	// LastValues has the values that a backup includes. It may be nil if no backup is made.
+	LastValues *retained.File
 	// Wipe removes deleted data from the disks of the fleet. An error is the store's.
 	Wipe func(context.Context) (pushdapi.Wiped, error)
 	// GrantCheck lets the clients of a check connect; it may be nil.

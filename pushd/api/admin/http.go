@@ -78,6 +78,8 @@ func (a *API) routes() []route {
 		{"POST", "/v1/store/import", admin, a.onStore(a.importPrefix, "revision")},
 		{"POST", "/v1/store/resume", admin, a.onStore(a.resumeStore)},
 		{"POST", "/v1/store/shrink", admin, a.onStore(a.shrinkStore)},
+		{"GET", "/v1/last-values", admin, a.handle(a.exportLastValues)},
+		{"POST", "/v1/last-values", admin, a.handle(a.importLastValues)},
 		{"GET", "/v1/revocations", admin, a.handle(a.exportRevocations)},
 		{"POST", "/v1/revocations", admin, a.handle(a.importRevocations)},
 		{"POST", "/v1/probe", admin, a.handle(a.probe)},

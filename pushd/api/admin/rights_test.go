@@ -26,7 +26,7 @@ func TestRightsOfEveryRoute(t *testing.T) {
 		allowed[route] = []string{"operate", "admin"}
 	}
 	for _, route := range []string{"GET /v1/store/backup", "POST /v1/store/restore", "POST /v1/store/import", "POST /v1/store/resume", "POST /v1/store/shrink",
-		"GET /v1/revocations", "POST /v1/revocations", "POST /v1/store/wipe", "POST /v1/probe"} {
+		"GET /v1/last-values", "POST /v1/last-values", "GET /v1/revocations", "POST /v1/revocations", "POST /v1/store/wipe", "POST /v1/probe"} {
 		allowed[route] = []string{"admin"}
 	}
 	tokens := []keeperapi.Token{{Name: "read", Role: "read"}, {Name: "operate", Role: "operate"}, {Name: "admin", Role: "admin"}, {Name: "publish", Role: "publish"},

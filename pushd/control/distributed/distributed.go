@@ -17,6 +17,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/config/configitem"
+	"github.com/pushfleet/pushfleet/internal/config/grouppolicy"
 	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/internal/security/redact"
 	"github.com/pushfleet/pushfleet/internal/security/tlsfile"
@@ -50,6 +51,7 @@ type Items struct {
 	Webhook      *knob.Document[events.Target]
 	Apps         *knob.Document[map[string]events.Target] // the target is zero without a webhook
 	Allow, Deny  *knob.Document[netlist.List]
+	Groups       *knob.Document[grouppolicy.Table]
 	Settings     *knob.Document[[]byte]
 	Domains      *knob.Document[configitem.Domains]
 	Challenges   *knob.Document[[]tls.Certificate]
@@ -87,6 +89,7 @@ func New(c Config) *Items {
 	i.Apps = declare(i, configitem.Apps, i.parseApps)
 	i.Allow = declare(i, configitem.Allow, netlist.Parse)
 	i.Deny = declare(i, configitem.Deny, netlist.Parse)
+	i.Groups = declare(i, configitem.Groups, grouppolicy.Parse)
 	i.Settings = declare(i, configitem.Settings, func(text []byte) ([]byte, error) { return configitem.Check(configitem.Settings, text) })
 	i.Challenges = declare(i, configitem.ACMEChallenge, tlsfile.ParseBundle)
 	i.Domains = declare(i, configitem.ACME, configitem.ParseACME)

@@ -5,10 +5,14 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/config/configitem"
+	"github.com/pushfleet/pushfleet/internal/config/grouppolicy"
+	"github.com/pushfleet/pushfleet/internal/system/build"
 	"github.com/pushfleet/pushfleet/pushd/control/config"
 	"github.com/pushfleet/pushfleet/pushd/control/converge"
 	"github.com/pushfleet/pushfleet/pushd/control/distributed"
@@ -30,6 +34,8 @@ type Checker struct {
 	Alone      func() bool        // the fleet has no other node
 	Settings   *converge.Settings // nil if the node does not follow the fleet's settings
 	Store      *shards.Store      // nil if the node can have none
+	// HasLastRelease reports whether another node runs the release build.Oldest.
+	HasLastRelease func() bool
 }
 
 // Change checks a change that the keepers are about to commit. limited names the knobs that are set only for some
@@ -41,7 +47,31 @@ func (c *Checker) Change(values map[string]string, limited []string) error {
 	if err := cmp.Or(c.settings(values), c.challenge(values)); err != nil {
 		return err
 	}
+	values, limited, err := c.withGroupLimits(values, limited)
+	if err != nil {
+		return err
+	}
 	return c.knobs(values, limited)
+}
+
+// withGroupLimits returns a change in which the item groups stands for its limits, if it changes them.
+func (c *Checker) withGroupLimits(values map[string]string, limited []string) (map[string]string, []string, error) {
+	content, changes := c.Items.After(configitem.Groups, values)
+	if !changes {
+		return values, limited, nil
+	}
+	if content != nil && c.HasLastRelease() {
+		return nil, nil, fmt.Errorf("a node runs release %s, which does not apply the item groups: upgrade all nodes first", build.Oldest)
+	}
+	text, _ := configitem.Decode(configitem.Groups, content) // Items.Preflight has checked the document
+	table, _ := grouppolicy.Parse(text)
+	values = maps.Clone(values)
+	values[streams.GroupsKnob] = string(table.Limits())
+	if table.Limits() == c.StoreKnobs.Groups() {
+		delete(values, streams.GroupsKnob)
+		limited = slices.DeleteFunc(slices.Clone(limited), func(name string) bool { return name == streams.GroupsKnob })
+	}
+	return values, limited, nil
 }
 
 // LocalKnob checks a value that is set on this node only.
@@ -64,6 +94,9 @@ func (c *Checker) knobs(values map[string]string, limited []string) error {
 	for _, name := range limited {
 		if name == selfprobe.URLsKnob && !c.Alone() {
 			return fmt.Errorf("%s can only be set permanently and for all nodes at once, because any node may be the one that tests the URLs: run pushctl knob set %[1]s VALUE without flags", name)
+		}
+		if name == streams.GroupsKnob {
+			return errors.New("messages_max and age_max of groups can only be changed permanently and for all nodes at once, because they can irreversibly delete messages from the shared store: run pushctl config set groups FILE without flags")
 		}
 		if c.StoreKnobs.IsRetention(name) {
 			return fmt.Errorf("%s can only be set permanently and for all nodes at once, because it can irreversibly delete messages from the shared store: run pushctl knob set %[1]s VALUE without flags", name)

@@ -1,5 +1,5 @@
 // Package retained keeps the last value of groups for their new subscribers. Every node has all values, so a join
-// waits for nothing and a crash loses none. The values are in memory only.
+// waits for nothing and a crash loses none. The values are in memory, and a File also keeps some on disk.
 package retained
 
 import (
@@ -37,6 +37,7 @@ type Store struct {
 	// nil, and must be set before the store is shared.
 	Deleted func(tail []byte, at int64) bool
 
+	file     *File // may be nil
 	bytesMax *knob.Int
 	bytes    atomic.Int64
 	evicted  atomic.Uint64
@@ -70,11 +71,12 @@ func (s *Store) Get(group string) (Value, bool) {
 // Set stores the value of a message that has just arrived. The order of arrival decides, whatever the clocks say.
 func (s *Store) Set(v Value) {
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	if e := s.groups[v.Group]; e != nil {
 		v.Stamp = max(v.Stamp, e.Stamp+1)
 	}
 	s.put(v)
+	s.mu.Unlock()
+	s.file.append(&v)
 }
 
 // All returns the cleared values, which must replace other nodes' copies too, and then the others, the oldest first.
@@ -128,10 +130,14 @@ func (s *Store) Merge(record []byte) (copied bool, err error) {
 		return false, err
 	}
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	if e := s.groups[v.Group]; e == nil || cmp.Or(cmp.Compare(e.Stamp, v.Stamp), bytes.Compare(e.Tail, v.Tail)) < 0 {
+	e := s.groups[v.Group]
+	copied = e == nil || cmp.Or(cmp.Compare(e.Stamp, v.Stamp), bytes.Compare(e.Tail, v.Tail)) < 0
+	if copied {
 		s.put(v)
-		return true, nil
 	}
-	return false, nil
+	s.mu.Unlock()
+	if copied {
+		s.file.append(&v)
+	}
+	return copied, nil
 }

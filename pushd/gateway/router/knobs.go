@@ -3,6 +3,7 @@ package router
 import (
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/config/grouppolicy"
 	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
@@ -24,7 +25,7 @@ type Knobs struct {
 	PositionBytes  *knob.Int // per node
 	LogMessages    *knob.Int // per group
 	LogBytes       *knob.Int // per node
-	RetainTTL      *knob.Duration
+	Policies       *grouppolicy.Lookup
 	RetainBytes    *knob.Int // per node
 	ClientRate     *knob.Int // per connection
 }
@@ -71,8 +72,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 			Help: `Maximum number of users in a group for which "join" and "leave" notifications are sent. Larger groups get none, because every member would be notified about every other member.`}, 1000, 0, 1_000_000),
 		ClientRate: r.Int(knob.Spec{Name: "client_publish.rate_max", Unit: "messages/s", Risk: knob.Medium,
 			Help: `Maximum number of messages that one connection can publish to groups in a second. Further messages are refused with the code "rate". A value of 0 prevents clients from publishing.`}, 10, 0, 10_000),
-		RetainTTL: r.Duration(knob.Spec{Name: "retain.ttl", Risk: knob.Low,
-			Help: `How long a group's retained message (its last value) is kept. If the message has a shorter "ttl", that time applies instead.`}, 24*time.Hour, time.Second, 30*24*time.Hour),
+		Policies: grouppolicy.NewLookup(r),
 		RetainBytes: r.Bytes(knob.Spec{Name: "retain.bytes_max", Risk: knob.Low,
 			Help: "Memory limit for retained messages. A retained message is a group's last value, which is kept on every node for new subscribers. Beyond this limit, expired and cleared values are discarded first, and then the oldest values."}, 32<<20, 0, 1<<30),
 		Revocations: revocation.NewKnobs(r),

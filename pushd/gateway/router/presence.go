@@ -2,12 +2,10 @@ package router
 
 import (
 	"cmp"
-	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
-	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/config/grouppolicy"
 	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/pushd/message"
 )
@@ -15,7 +13,7 @@ import (
 // Presence knows which users are in those groups whose members are told who comes
 // and who goes. Safe for concurrent use.
 type Presence struct {
-	patterns atomic.Pointer[[]string]               // of the groups
+	policies *grouppolicy.Lookup
 	turn     func(group, member string, there bool) // see Config.MemberTurn
 	max      *knob.Int
 	changed  chan struct{} // holds one when somebody has come or gone
@@ -50,27 +48,19 @@ type Arrival struct {
 // from a lost connection, and a long poll leaves with each answer.
 const leaveAfter = 5 * time.Second
 
-func (p *Presence) init(patterns []string, max *knob.Int) {
-	*p = Presence{max: max, changed: make(chan struct{}, 1), groups: map[string]map[string]*guest{}, crowded: map[string]bool{}}
-	p.patterns.Store(&patterns)
+func (p *Presence) init(patterns []string, k Knobs) {
+	*p = Presence{policies: k.Policies, max: k.PresenceMax, changed: make(chan struct{}, 1), groups: map[string]map[string]*guest{}, crowded: map[string]bool{}}
+	p.policies.AddPresence(patterns...)
 }
 
 // Watch adds a pattern. Connections that are already in its groups are not counted.
-func (p *Presence) Watch(pattern string) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if old := *p.patterns.Load(); !slices.Contains(old, pattern) {
-		p.patterns.Store(new(append(slices.Clone(old), pattern)))
-	}
-}
+func (p *Presence) Watch(pattern string) { p.policies.AddPresence(pattern) }
 
 // Any tells whether there can be such groups.
-func (p *Presence) Any() bool { return len(*p.patterns.Load()) > 0 }
+func (p *Presence) Any() bool { return p.policies.AnyPresence(p.policies.Table()) }
 
 // Watches tells whether a group is one of them.
-func (p *Presence) Watches(group string) bool {
-	return slices.ContainsFunc(*p.patterns.Load(), func(pattern string) bool { return push.Matches(pattern, group) })
-}
+func (p *Presence) Watches(group string) bool { return p.policies.Of(group).Presence }
 
 // Enter counts one more connection of a member of a watched group. Unless info is empty, it replaces the member's info.
 func (p *Presence) Enter(group, user, info string) { p.count(group, user, info, 1) }

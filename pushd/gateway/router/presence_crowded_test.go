@@ -13,7 +13,7 @@ func TestLeaveOfAnUnreportedUserEndsCrowding(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		knobs := knob.NewRegistry()
 		var p Presence
-		p.init([]string{"room"}, NewKnobs(knobs).PresenceMax)
+		p.init([]string{"room"}, NewKnobs(knobs))
 		if _, err := knobs.Set("presence.users_max", "1", "test", ""); err != nil {
 			t.Fatal(err)
 		}
@@ -33,7 +33,7 @@ func TestLeaveOfAnUnreportedUserEndsCrowding(t *testing.T) {
 func TestRoomAtItsLimitStaysCrowded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p Presence
-		p.init([]string{"room"}, NewKnobs(knob.NewRegistry()).PresenceMax)
+		p.init([]string{"room"}, NewKnobs(knob.NewRegistry()))
 		f := func(from, to int, enter, want bool) {
 			t.Helper()
 			for i := from; i < to; i++ {

@@ -15,7 +15,7 @@ func TestMembersAreListedUntilTheirLeaveFrame(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := &Router{}
 		r.Rosters = roster.New()
-		r.Presence.init([]string{"room"}, NewKnobs(knob.NewRegistry()).PresenceMax)
+		r.Presence.init([]string{"room"}, NewKnobs(knob.NewRegistry()))
 		f := func(want string, changes ...message.MemberChange) {
 			t.Helper()
 			r.Presence.Next()

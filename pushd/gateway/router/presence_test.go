@@ -14,7 +14,7 @@ func TestPresence(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		reg := knob.NewRegistry()
 		var p Presence
-		p.init([]string{"room:*", "hall"}, NewKnobs(reg).PresenceMax)
+		p.init([]string{"room:*", "hall"}, NewKnobs(reg))
 		f := func(after time.Duration, want string) {
 			t.Helper()
 			time.Sleep(after)

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/config/grouppolicy"
 	"github.com/pushfleet/pushfleet/pushd/gateway/nametable"
 	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 	"github.com/pushfleet/pushfleet/pushd/gateway/retained"
@@ -111,7 +112,7 @@ func New(c Config) (*Router, error) {
 	if err != nil {
 		return nil, errors.Join(err, groups.Close())
 	}
-	r.Presence.init(c.Presence, c.Knobs.PresenceMax)
+	r.Presence.init(c.Presence, c.Knobs)
 	r.Presence.turn = c.MemberTurn
 	r.Rosters, r.Retained = roster.New(), retained.New(c.Knobs.RetainBytes)
 	r.Revocations = c.Revocations
@@ -198,8 +199,8 @@ func (r *Router) Keeps() bool {
 	return !r.ending.Load() && r.knobs.ReplayMessages.Get() > 0 && r.knobs.ReplayTTL.Get() > 0
 }
 
-// RetainTTL is how long a last value is kept at most.
-func (r *Router) RetainTTL() time.Duration { return r.knobs.RetainTTL.Get() }
+// PolicyOf returns what applies to a group.
+func (r *Router) PolicyOf(group string) grouppolicy.Policy { return r.knobs.Policies.Of(group) }
 
 // PositionTTL returns how long a client can be absent without a gap.
 func (r *Router) PositionTTL() time.Duration { return r.knobs.PositionTTL.Get() }

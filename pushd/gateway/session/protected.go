@@ -19,3 +19,9 @@ func (t *Table) CloseUnauthorized() {
 		}
 	}
 }
+
+// ApplyPolicies brings the connections into line with a change of the groups' policies.
+func (t *Table) ApplyPolicies() {
+	t.members.ApplyPolicies()
+	t.CloseUnauthorized()
+}

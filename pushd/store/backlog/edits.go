@@ -71,6 +71,9 @@ func (e *edits) replaces(m *store.Message) bool {
 // editIsReadable reports whether the message of an edit is neither deleted nor expired. An edit does not extend its life.
 func (r *Reader) editIsReadable(m *store.Message, identity deletion.Identity) bool {
 	ageMax := r.log.Info().Config.MaxAge
+	if cutoff := r.cutoffOf(m.Group, m.To); cutoff > 0 && identity.Time <= cutoff {
+		return false
+	}
 	return r.config.Deletions.DeletedAt(m) == 0 && !r.hasExpired(m) && (ageMax == 0 || r.now().Sub(time.UnixMilli(identity.Time)) < ageMax)
 }
 

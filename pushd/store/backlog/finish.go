@@ -26,8 +26,17 @@ func limitsOf(info *jetstream.StreamInfo) limits {
 	return limits{first: info.State.FirstSeq, count: count, rule: count.Rule()}
 }
 
+// of returns the limits of one subject.
+func (l limits) of(subject string) limits {
+	if l.count.Grouped != nil {
+		l.count = l.count.For(subject)
+		l.rule = l.count.Rule()
+	}
+	return l
+}
+
 // finish builds the response from the parts.
-func (r *Reader) finish(ctx context.Context, q *request, l limits) error {
+func (r *Reader) finish(ctx context.Context, q *request, all limits) error {
 	got := q.got
 	if r.withholds(q) {
 		*got = store.Batch{From: got.From, More: true}
@@ -40,13 +49,17 @@ func (r *Reader) finish(ctx context.Context, q *request, l limits) error {
 		if err := r.skipCleared(ctx, p); err != nil {
 			return err
 		}
+		if err := r.skipExpired(ctx, q, p, all.count.Cutoff(p.subject, r.now())); err != nil {
+			return err
+		}
+		l := all.of(p.subject)
 		if err := r.skipThinned(ctx, q, p, l); err != nil {
 			return err
 		}
 		if err := r.skipRemoved(ctx, q, p, l); err != nil {
 			return err
 		}
-		if err := r.limitBytes(ctx, q, p); err != nil {
+		if err := r.limitBytes(ctx, q, p, all.count); err != nil {
 			return err
 		}
 		r.limitCount(q, p, l.count)
@@ -150,10 +163,11 @@ func (r *Reader) skipRemoved(ctx context.Context, q *request, p *part, l limits)
 	return r.reread(ctx, p, start-1)
 }
 
-// limitBytes leaves out the oldest messages of a backlog that exceeds inbox.user_bytes_max.
-func (r *Reader) limitBytes(ctx context.Context, q *request, p *part) (err error) {
+// limitBytes leaves out the oldest messages of a backlog that exceeds inbox.user_bytes_max, unless its group has its own
+// limit on the count.
+func (r *Reader) limitBytes(ctx context.Context, q *request, p *part, count provision.CountLimit) (err error) {
 	limit := int(r.client.Knobs.Each.Get())
-	if !q.First || !p.more && p.bytes <= limit {
+	if !q.First || !p.more && p.bytes <= limit || count.HasOwnCount(p.subject) {
 		return nil
 	}
 	var sizes []int

@@ -18,8 +18,9 @@ func (r *Reader) pageBefore(ctx context.Context, a store.Ask) (*store.Batch, err
 		return nil, store.ErrUnavailable
 	}
 	name, count := []byte(a.To), cmp.Or(a.Count, batchMessages)
-	lines := lines{reader: r, edits: r.editsAfter(a.Group, name, 0, a.Confirmed), before: a.Before, cleared: r.config.Deletions.Cleared(a.Group, name),
-		first: descent{reader: r, subject: streams.MessageSubject(a.Group, name), confirmed: a.Confirmed, count: count + 1, before: a.Before}}
+	lines := lines{reader: r, edits: r.editsAfter(a.Group, name, 0, a.Confirmed), before: a.Before,
+		cleared: max(r.config.Deletions.Cleared(a.Group, name), r.cutoffOf(a.Group, name)),
+		first:   descent{reader: r, subject: streams.MessageSubject(a.Group, name), confirmed: a.Confirmed, count: count + 1, before: a.Before}}
 	limit := newDisplacement(r, a.Group, name)
 	got, bytes := &store.Batch{Missed: r.log.Restored().Replaces(a.Before)}, 0
 	for !got.More {
@@ -56,7 +57,7 @@ type lines struct {
 	edits   *edits
 	edited  []store.Message // the edits that were taken and not yielded, by position
 	before  uint64
-	cleared int64 // see deletion.Record
+	cleared int64 // the messages up to this time are deleted or expired
 }
 
 // next returns a message whose Seq is 0 at the end.
@@ -107,7 +108,8 @@ type displacement struct {
 }
 
 func newDisplacement(r *Reader, group bool, name []byte) *displacement {
-	return &displacement{reader: r, subject: streams.MessageSubject(group, name), limit: provision.CountLimitOf(r.log.Info()),
+	subject := streams.MessageSubject(group, name)
+	return &displacement{reader: r, subject: subject, limit: provision.CountLimitOf(r.log.Info()).For(subject),
 		upto: r.config.Deletions.Displaced(group, name)}
 }
 

@@ -74,7 +74,10 @@ func (r *Reader) thinningOf(ctx context.Context, subject string, after uint64, r
 // skipThinned applies the limit to a part whose records exceed it, if some of them are deleted messages. An external
 // NATS counts the records itself; see Hidden.
 func (r *Reader) skipThinned(ctx context.Context, q *request, p *part, l limits) error {
-	if len(p.messages) == 0 || p.rule != nil || !l.count.Exceeded(q.got.From, p.waiting) || p.messages[0].Time > r.config.Deletions.Latest()/1000 {
+	if len(p.messages) == 0 || p.rule != nil || p.messages[0].Time > r.config.Deletions.Latest()/1000 {
+		return nil
+	}
+	if !l.count.Exceeded(q.got.From, p.waiting) && !l.count.MayHaveDisplaced(p.messages[0].Seq, p.waiting) {
 		return nil
 	}
 	if !l.count.ByNodes { // the cache may have counted records that the server has deleted since
@@ -116,9 +119,9 @@ func (r *Reader) recount(ctx context.Context, all map[string]kept, rule surplus.
 	return nil
 }
 
-// LastDisplaced returns the position of a subject's newest message that is beyond inbox.messages_max, or 0.
-func (r *Reader) LastDisplaced(ctx context.Context, subject string) (uint64, error) {
-	limit := provision.CountLimitOf(r.log.Info())
+// lastBeyondCount is LastDisplaced for the limit on the count.
+func (r *Reader) lastBeyondCount(ctx context.Context, subject string) (uint64, error) {
+	limit := provision.CountLimitOf(r.log.Info()).For(subject)
 	if limit.ByNodes {
 		t, err := r.thinningOf(ctx, subject, 0, limit.DeliveryRule())
 		return t.displaced, err

@@ -40,6 +40,7 @@ type Cleaner struct {
 	log       *msglog.Log
 	copy      *readcopy.Copy
 	deletions deletion.Record
+	isFirst   func() bool // this is the one node that cleans an external NATS
 	wake      chan struct{}
 	turn      chan struct{} // held during a pass
 
@@ -50,8 +51,8 @@ type Cleaner struct {
 }
 
 // New returns a Cleaner.
-func New(client *streams.Client, log *msglog.Log, readCopy *readcopy.Copy, deletions deletion.Record) *Cleaner {
-	return &Cleaner{client: client, log: log, copy: readCopy, deletions: deletions, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
+func New(client *streams.Client, log *msglog.Log, readCopy *readcopy.Copy, deletions deletion.Record, isFirst func() bool) *Cleaner {
+	return &Cleaner{client: client, log: log, copy: readCopy, deletions: deletions, isFirst: isFirst, wake: make(chan struct{}, 1), turn: make(chan struct{}, 1)}
 }
 
 // Wake must be called after each poll of the log's state. It does not wait.
@@ -81,9 +82,9 @@ func (c *Cleaner) Problem() string {
 		"store fewer messages for the busiest users and groups, or raise inbox.bytes_max", units.Bytes(estimate))
 }
 
-// Run cleans whenever this node is in charge, until ctx is done. Only a node with a replica may call it.
+// Run cleans whenever this node is in charge, until ctx is done. Only a node with a replica or an external NATS may call it.
 func (c *Cleaner) Run(ctx context.Context) {
-	var lastPass time.Time
+	var lastPass, expiryDue time.Time
 	var lastRule surplus.Rule // nil if a pass is owed
 	for {
 		select {
@@ -98,6 +99,9 @@ func (c *Cleaner) Run(ctx context.Context) {
 			lastRule = nil
 			c.written.Store(0)
 			continue
+		}
+		if limit.MayCleanExpired(info) && time.Now().After(expiryDue) {
+			expiryDue = c.expireOnSchedule(ctx, limit, info)
 		}
 		rule := limit.CleaningRule(info.TimeStamp)
 		if slices.Equal(rule, lastRule) && !spaceOf(info).isDue(c.written.Load(), time.Since(lastPass)) {
@@ -123,7 +127,7 @@ func (c *Cleaner) Clean(ctx context.Context) error {
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	began, reconnects := c.log.Began(), c.client.Conn.Stats().Reconnects
+	began := c.connection()
 	written, upto := c.written.Load(), c.log.Last()
 	info, err := c.checkLog(ctx, upto)
 	if err != nil {
@@ -137,8 +141,24 @@ func (c *Cleaner) Clean(ctx context.Context) error {
 	c.found.Store(found.Bytes())
 	c.percent.Store(min(100, 100*found.Bytes()/max(1, written)))
 	c.written.Add(-written)
+	if err := c.delete(ctx, info, began, found); err != nil {
+		return err
+	}
+	first := max(info.State.FirstSeq, c.log.Info().State.FirstSeq)
+	return c.announce(readcopy.CleanedOf(info, rule.Until(upto), first))
+}
+
+// connection changes when the positions of the log may be used again.
+type connection struct{ began, reconnects uint64 }
+
+func (c *Cleaner) connection() connection {
+	return connection{c.log.Began(), c.client.Conn.Stats().Reconnects}
+}
+
+// delete removes messages that were found on a connection, and takes their size from c.found.
+func (c *Cleaner) delete(ctx context.Context, info *jetstream.StreamInfo, on connection, found surplus.List) (err error) {
 	for len(found) > 0 {
-		if !c.log.Ready() || c.log.Began() != began || c.client.Conn.Stats().Reconnects != reconnects { // the positions may be used again
+		if !c.log.Ready() || c.connection() != on {
 			return errInterrupted
 		}
 		rest := found.Between(max(1, c.log.Info().State.FirstSeq)-1, math.MaxInt64)
@@ -149,8 +169,7 @@ func (c *Cleaner) Clean(ctx context.Context) error {
 		c.found.Add(-found[:len(found)-len(rest)].Bytes())
 		found = rest
 	}
-	first := max(info.State.FirstSeq, c.log.Info().State.FirstSeq)
-	return c.announce(readcopy.CleanedOf(info, rule.Until(upto), first))
+	return nil
 }
 
 // checkLog returns the leader's state, if the log may be cleaned up to a position. The limit in that state is newer than

@@ -34,11 +34,17 @@ func (c *Cleaner) Serve(ctx context.Context) error {
 
 // isInCharge reports whether this node cleans, which is the task of the leader's node.
 func (c *Cleaner) isInCharge(info *jetstream.StreamInfo) bool {
+	if c.client.External {
+		return c.isFirst()
+	}
 	return info.Config.Replicas <= 1 || streams.HasLeader(info) && streams.StateOf(info, 0).Leader == c.client.Conn.ConnectedServerName()
 }
 
 func (c *Cleaner) announce(cleaned readcopy.Cleaned) error {
 	c.copy.NoteCleaned(cleaned)
-	text, _ := json.Marshal(cleaned) // only numbers
+	if c.client.External {
+		return nil
+	}
+	text, _ := json.Marshal(cleaned) // only numbers and texts
 	return c.client.Conn.Publish(subjectCleaned, text)
 }

@@ -27,7 +27,7 @@ func ScanSurplus(ctx context.Context, client *streams.Client, deletions deletion
 	if err != nil {
 		return nil, err
 	}
-	search := surplus.NewSearch(rule, nil)
+	search := surplus.NewSearch(rule, nil, streams.GroupOf)
 	restoredUpto := streams.RestoredOf(info).Upto
 	noData := deletions.Latest() == 0
 	for _, start := range slices.Backward(starts) {

@@ -164,7 +164,7 @@ func assemble(c Config, gateway bool) (*Inbox, error) {
 	b.Log = msglog.New(client, b.Provisioner, msglog.Config{Arrived: b.arrived, From: c.From, Since: c.Since, Losses: c.Losses,
 		Rewound: b.rewound, Restored: b.restored, Damaged: c.Refetch, Polled: b.polled, Read: b.read})
 	b.Copy = readcopy.New(client, b.Log, c.Copy, c.otherStoreNodes)
-	b.Cleaner = cleaner.New(client, b.Log, b.Copy, c.Deletions)
+	b.Cleaner = cleaner.New(client, b.Log, b.Copy, c.Deletions, c.CountsExpired)
 	b.Acks = acks.New(client, b.Log, acks.Reports{Acked: c.Acked, Wanted: c.WantsAcks, Read: func(a store.Ask) bool { return b.Backlog.Read(a) }})
 	b.Admissions = admissions.New(client, c.Deletions, b.Log.Paused)
 	b.Backlog = backlog.New(client, b.Log, b.Acks, backlog.Config{Parked: c.Parked, Evicted: c.Evicted, Belongs: c.Belongs,
@@ -190,8 +190,10 @@ func (b *Inbox) Start() error {
 	}
 	b.tasks.Go(func() { b.Backlog.Run(ctx) })
 	b.tasks.Go(func() { b.Copy.Run(ctx) })
-	if b.config.Copy.Dir != "" {
+	if b.config.Copy.Dir != "" || b.Client.External {
 		b.tasks.Go(func() { b.Cleaner.Run(ctx) })
+	}
+	if b.config.Copy.Dir != "" {
 		b.tasks.Go(func() { b.watchSizes(ctx) })
 	}
 	b.tasks.Go(func() { b.Acks.Run(ctx) })

@@ -9,6 +9,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/store/provision"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
 const (
@@ -18,13 +19,15 @@ const (
 
 // retentionAuthority decides how far this node's value of a retention knob counts for the store.
 func (r *Manager) retentionAuthority(name string) provision.Authority {
-	s, _ := r.c.Registry.Get(name)
+	s, undeclared := r.c.Registry.Get(name)
 	layer, _, _ := strings.Cut(s.Source, " ")
 	f := r.c.Fleet.Keepers()
 	current := f.Mode == pushdapi.FollowOff || f.Connected && f.Since > valuesArrive.Seconds()
 	switch layer := keeperapi.Layer(layer); {
 	case layer == keeperapi.LayerNode, layer == keeperapi.LayerGroup, layer == keeperapi.LayerCanary:
 		return provision.MayNotChange
+	case current && name == streams.GroupsKnob && undeclared == nil: // only the keepers can set or unset it
+		return provision.MaySet
 	case current && (layer == keeperapi.LayerFleet || r.c.Fleet.Alone()):
 		return provision.MaySet
 	case r.hasReplica():

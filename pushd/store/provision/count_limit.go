@@ -19,7 +19,7 @@ import (
 //
 // The server needs tens of milliseconds to find a subject's oldest message in a large store. So the nodes of an
 // embedded store apply the limit themselves, and the server has only a backstop. The server applies the limit on an
-// external NATS.
+// external NATS, until a group has its own limit.
 const (
 	beforeFormat = "%d up to %d"
 	// backstop is above every value of inbox.messages_max.
@@ -43,6 +43,8 @@ type CountLimit struct {
 	Inherited   surplus.Rule `json:"inherited,omitempty"`    // what the server had applied when the nodes took over
 	LoweredAt   time.Time    `json:"lowered_at,omitzero"`    // by the server's clock
 	LoweredFrom int64        `json:"lowered_from,omitempty"` // the highest limit that a node may have applied at that time
+
+	Grouped *GroupLimits `json:"grouped,omitempty"` // nil if all users and groups have had the same limits; see For
 }
 
 // CountLimitOf reads the limit from the state of the message stream.
@@ -54,6 +56,7 @@ func CountLimitOf(info *jetstream.StreamInfo) CountLimit {
 		l = CountLimit{Current: config.MaxMsgsPerSubject - 1}
 		_, _ = fmt.Sscanf(config.Metadata[streams.MetaBefore], beforeFormat, &l.Before, &l.Upto) // absent until the limit is raised
 	}
+	l = l.withGroups(config.Metadata[streams.MetaGroups])
 	if l.Upto < max(1, info.State.FirstSeq) {
 		l.Before = l.Current
 		l.Upto = 0
@@ -66,12 +69,12 @@ func (l CountLimit) Rule() surplus.Rule {
 	if l.Current < 0 { // the stream is not open yet
 		return nil
 	}
-	return slices.Concat(l.Raised, l.Inherited, surplus.Rule{{Keep: int32(l.Current + 1), Upto: surplus.Always}})
+	return slices.Concat(l.Raised, l.Inherited, surplus.Rule{{Keep: int32(l.Current + 1), Upto: surplus.Always, Groups: l.groups()}})
 }
 
-// DeliveryRule is Rule without the message that shows a loss.
+// DeliveryRule is Rule without the message that shows a loss. It is that of users, unless the limit is a result of For.
 func (l CountLimit) DeliveryRule() surplus.Rule {
-	rule := l.Rule()
+	rule := l.Rule().For("")
 	for i := range rule {
 		rule[i].Keep--
 	}
@@ -82,7 +85,7 @@ func (l CountLimit) DeliveryRule() surplus.Rule {
 // limit stays for a moment, because a node that has not polled that limit yet would report no gap for it.
 func (l CountLimit) CleaningRule(now time.Time) surplus.Rule {
 	if l.isJustLowered(now) {
-		return surplus.Rule{{Keep: int32(max(l.Current, l.LoweredFrom) + 1), Upto: surplus.Always}}
+		return surplus.Rule{{Keep: int32(max(l.highest(), l.LoweredFrom) + 1), Upto: surplus.Always}}
 	}
 	return l.Rule()
 }
@@ -124,7 +127,8 @@ func (l CountLimit) changedTo(limit int64, info *jetstream.StreamInfo) CountLimi
 func (l CountLimit) appliedTo(c jetstream.StreamConfig) jetstream.StreamConfig {
 	c.MaxMsgsPerSubject = l.Current + 1
 	if l.ByNodes {
-		text, _ := json.Marshal(l) // only numbers and a time
+		c.Metadata = l.recordGroups(c.Metadata)
+		text, _ := json.Marshal(l.envelope()) // only numbers and a time
 		c.MaxMsgsPerSubject = backstop
 		c.Metadata = streams.WithEntry(c.Metadata, streams.MetaCount, string(text))
 	} else if l.Upto > 0 {
@@ -142,9 +146,12 @@ func (l CountLimit) Exceeded(after uint64, waiting int64) bool {
 }
 
 // updateMessages gives the message stream a configuration and a limit on the count.
-func (p *Provisioner) updateMessages(ctx context.Context, old *jetstream.StreamInfo, want jetstream.StreamConfig, limit int64) (*jetstream.StreamInfo, error) {
-	was := CountLimitOf(old)
+func (p *Provisioner) updateMessages(ctx context.Context, old *jetstream.StreamInfo, want jetstream.StreamConfig, r Retention) (*jetstream.StreamInfo, error) {
+	was, limit := CountLimitOf(old), r.messages
 	want.MaxMsgsPerSubject = old.Config.MaxMsgsPerSubject
+	if was.Grouped != nil || r.groups != "" {
+		return p.updateGrouped(ctx, old, want, r)
+	}
 	if limit == was.Current {
 		return p.update(ctx, old, want)
 	}
@@ -166,7 +173,7 @@ func (p *Provisioner) updateMessages(ctx context.Context, old *jetstream.StreamI
 // takeOverCount moves the limit from the server to the nodes. After a failure, the next poll tries again.
 func (p *Provisioner) takeOverCount(ctx context.Context, info *jetstream.StreamInfo) *jetstream.StreamInfo {
 	l := CountLimitOf(info)
-	if l.ByNodes || p.client.External || p.config.Gateway {
+	if l.ByNodes || p.client.External && p.client.Knobs.Groups() == "" || p.config.Gateway {
 		return info
 	}
 	l.Inherited = l.Rule().Until(info.State.LastSeq)
@@ -180,11 +187,11 @@ func (p *Provisioner) takeOverCount(ctx context.Context, info *jetstream.StreamI
 }
 
 // WithServerLimit returns the configuration with which the server applies the limit that the nodes apply in c. It leaves
-// other streams as they are, and also a paused one, whose limits a restore may have raised.
+// other streams as they are, and also one with limits of groups, or a paused one, whose limits a restore may have raised.
 func WithServerLimit(c jetstream.StreamConfig) jetstream.StreamConfig {
 	info := &jetstream.StreamInfo{Config: c}
 	l := CountLimitOf(info)
-	if !l.ByNodes || streams.PauseOf(info) != nil {
+	if !l.ByNodes || l.Grouped != nil || streams.PauseOf(info) != nil {
 		return c
 	}
 	l.ByNodes = false

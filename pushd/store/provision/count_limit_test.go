@@ -29,7 +29,7 @@ type simulatedPass struct {
 
 func (s *simulatedStore) beginPass() simulatedPass {
 	rule := CountLimitOf(&s.info).CleaningRule(s.info.TimeStamp)
-	search := surplus.NewSearch(rule, s.cleaned)
+	search := surplus.NewSearch(rule, s.cleaned, nil)
 	for subject, positions := range s.copied {
 		for _, seq := range slices.Backward(positions) {
 			search.Add(subject, surplus.Message{Seq: seq}, false)

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/config/grouppolicy"
 	"github.com/pushfleet/pushfleet/internal/config/knob"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
@@ -22,15 +23,21 @@ type Retention struct {
 	messages int64 // per user or group
 	age      time.Duration
 	bytes    int64
+	groups   grouppolicy.Limits // replace messages and age
 }
 
 func wantedRetention(k streams.Knobs) Retention {
-	return Retention{k.Messages.Get(), k.Age.Get(), k.Bytes.Get()}
+	return Retention{k.Messages.Get(), k.Age.Get(), k.Bytes.Get(), k.Groups()}
 }
 
 // RetentionOf returns the limits of the message stream.
 func RetentionOf(info *jetstream.StreamInfo) Retention {
-	return Retention{CountLimitOf(info).Current, info.Config.MaxAge, info.Config.MaxBytes}
+	limit := CountLimitOf(info)
+	r := Retention{limit.Current, info.Config.MaxAge, info.Config.MaxBytes, limit.groups()}
+	if limit.Grouped != nil {
+		r.age = limit.Grouped.Now.Default
+	}
+	return r
 }
 
 // Authority says how far this node's value of a retention knob may change the shared store.
@@ -53,13 +60,17 @@ func permit[T cmp.Ordered](a Authority, have, want T) T {
 	return have
 }
 
-// permitted returns the limits that this node may give a store whose limits are have.
-func (p *Provisioner) permitted(have Retention) Retention {
-	k, own := p.client.Knobs, wantedRetention(p.client.Knobs)
+// permitted returns the limits that this node may give a store whose state is info.
+func (p *Provisioner) permitted(info *jetstream.StreamInfo) Retention {
+	k, own, have := p.client.Knobs, wantedRetention(p.client.Knobs), RetentionOf(info)
+	if p.config.Authority(streams.GroupsKnob) != MaySet || !CountLimitOf(info).ByNodes {
+		own.groups = have.groups
+	}
 	return Retention{
 		permit(p.config.Authority(k.Messages.Name()), have.messages, own.messages),
 		permit(p.config.Authority(k.Age.Name()), have.age, own.age),
 		permit(p.config.Authority(k.Bytes.Name()), have.bytes, own.bytes),
+		own.groups,
 	}
 }
 
@@ -67,8 +78,8 @@ func (p *Provisioner) permitted(have Retention) Retention {
 // next poll after a knob has changed. The limit of bytes does not count, because a small disk keeps it low.
 func (p *Provisioner) Raising(info *jetstream.StreamInfo) bool {
 	have := RetentionOf(info)
-	want := p.permitted(have)
-	return (want.messages > have.messages || want.age > have.age) && p.PendingRetention() == nil
+	want, groups := p.permitted(info), p.client.Knobs.Groups()
+	return (want.messages > have.messages || want.age > have.age || groups != "" && groups != have.groups) && p.PendingRetention() == nil
 }
 
 // adjustment is the last attempt to change the store's limits.
@@ -85,7 +96,7 @@ const adjustAgain = time.Minute
 // new state. A failure leaves the store usable with its old limits; PendingRetention reports it.
 func (p *Provisioner) adjustRetention(ctx context.Context, info *jetstream.StreamInfo) *jetstream.StreamInfo {
 	have, last := RetentionOf(info), p.adjusted
-	want, trim := p.permitted(have), p.client.Knobs.Trim.Get()
+	want, trim := p.permitted(info), p.client.Knobs.Trim.Get()
 	if want == have && !last.at.IsZero() {
 		p.adjusted.want = want
 		p.setPending(nil)
@@ -99,7 +110,7 @@ func (p *Provisioner) adjustRetention(ctx context.Context, info *jetstream.Strea
 	defer cancel()
 	refusal := p.checkLoss(ctx, info, want, trim)
 	if refusal != nil { // limits that rise still do
-		want = Retention{max(want.messages, have.messages), max(want.age, have.age), max(want.bytes, have.bytes)}
+		want = Retention{max(want.messages, have.messages), max(want.age, have.age), max(want.bytes, have.bytes), have.groups}
 	}
 	now, err := p.configure(ctx, info, want, min(have.bytes, want.bytes))
 	if errors.Is(err, errChanged) { // usually by a node that applies the same knob; the next poll shows what is left to do
@@ -124,7 +135,7 @@ func (e *LossError) Error() string {
 }
 
 // Preflight returns a *LossError if the knob values in changes (name to text) would make the store
-// delete more than inbox.trim_max allows. Any other error means that the loss is unknown.
+// delete more than inbox.trim_max allows. The text of streams.GroupsKnob is a grouppolicy.Limits. Any other error means that the loss is unknown.
 func (p *Provisioner) Preflight(ctx context.Context, changes map[string]string) error {
 	scratch := knob.NewRegistry()
 	next, trim := streams.NewKnobs(scratch), p.client.Knobs.Trim.Get()
@@ -133,6 +144,8 @@ func (p *Provisioner) Preflight(ctx context.Context, changes map[string]string) 
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(changes)), next.IsRetention) {
 		return nil
 	}
+	groups, changesGroups := changes[streams.GroupsKnob]
+	delete(changes, streams.GroupsKnob)
 	if _, err := scratch.SetMany(changes, "", ""); err != nil {
 		return err
 	}
@@ -141,6 +154,9 @@ func (p *Provisioner) Preflight(ctx context.Context, changes map[string]string) 
 		return err
 	}
 	want := RetentionOf(info)
+	if changesGroups {
+		want.groups = grouppolicy.Limits(groups)
+	}
 	for name := range changes {
 		switch name {
 		case next.Messages.Name():
@@ -162,10 +178,14 @@ func (p *Provisioner) checkLoss(ctx context.Context, info *jetstream.StreamInfo,
 	have, all := RetentionOf(info), int64(info.State.Msgs)
 	var surplus, old, large int64
 	var err error
-	if want.messages < have.messages && all > want.messages {
+	grouped := want.groups != "" || CountLimitOf(info).Grouped != nil
+	switch {
+	case grouped && (want.groups != have.groups || want.messages < have.messages || want.age < have.age):
+		surplus, err = p.countGroupedLoss(ctx, info, have, want)
+	case want.messages < have.messages && all > want.messages:
 		surplus, err = p.countSurplus(ctx, want.messages, have.messages)
 	}
-	if cutoff := info.TimeStamp.Add(-want.age); err == nil && want.age < have.age && all > 0 && info.State.FirstTime.Before(cutoff) {
+	if cutoff := info.TimeStamp.Add(-want.age); err == nil && !grouped && want.age < have.age && all > 0 && info.State.FirstTime.Before(cutoff) {
 		old, err = p.countOlder(ctx, cutoff, all)
 	}
 	if err != nil {
@@ -182,21 +202,27 @@ func (p *Provisioner) checkLoss(ctx context.Context, info *jetstream.StreamInfo,
 
 // countSurplus counts the messages of all users and groups beyond a limit for each, but within the current limit.
 func (p *Provisioner) countSurplus(ctx context.Context, limit, current int64) (surplus int64, err error) {
+	subjects, err := p.countBySubject(ctx)
+	for _, n := range subjects {
+		surplus += max(0, min(int64(n), current+1)-limit)
+	}
+	return surplus, err
+}
+
+// countBySubject returns the number of records of each user and group.
+func (p *Provisioner) countBySubject(ctx context.Context) (map[string]uint64, error) {
 	s, err := p.client.JS.Stream(ctx, streams.Messages)
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	info, err := s.Info(ctx, jetstream.WithSubjectFilter(">"))
 	if err != nil {
-		return 0, err
+		return nil, err
 	}
 	for blank := range streams.Blanks() {
 		delete(info.State.Subjects, blank)
 	}
-	for _, n := range info.State.Subjects {
-		surplus += max(0, min(int64(n), current+1)-limit)
-	}
-	return surplus, nil
+	return info.State.Subjects, nil
 }
 
 // countOlder counts the messages that were stored before cutoff, of all in the stream.

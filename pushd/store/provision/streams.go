@@ -49,7 +49,7 @@ func (p *Provisioner) configure(ctx context.Context, old *jetstream.StreamInfo, 
 func (p *Provisioner) configureMessages(ctx context.Context, old *jetstream.StreamInfo, r Retention) (*jetstream.StreamInfo, error) {
 	want := p.messagesConfig(r)
 	if old != nil {
-		return p.updateMessages(ctx, old, want, r.messages)
+		return p.updateMessages(ctx, old, want, r)
 	}
 	// A new stream starts above every sequence number of a lost one, so an old position yields a gap.
 	want.FirstSeq = p.client.Shard.FirstPosition(time.Now())
@@ -58,6 +58,9 @@ func (p *Provisioner) configureMessages(ctx context.Context, old *jetstream.Stre
 		want.Metadata[metaFleet] = strings.Join(p.config.Fleet(), " ")
 	}
 	limit := CountLimit{ByNodes: !p.client.External, Current: r.messages, Before: r.messages}
+	if r.groups != "" {
+		limit.ByNodes, limit.Grouped = true, &GroupLimits{Now: Ages{Default: r.age, Groups: r.groups}}
+	}
 	return p.create(ctx, limit.appliedTo(want))
 }
 
@@ -85,14 +88,14 @@ func (p *Provisioner) configureSides(ctx context.Context, r Retention) error {
 func (p *Provisioner) messagesConfig(r Retention) jetstream.StreamConfig {
 	return jetstream.StreamConfig{
 		Name: streams.Messages, Subjects: streams.MessageSubjects(), Storage: jetstream.FileStorage, Replicas: p.client.Replicas,
-		MaxAge: r.age, MaxBytes: r.bytes, AllowDirect: true, Duplicates: dedupWindow, SubjectTransform: streams.PausedTransform()}
+		MaxAge: r.longestAge(), MaxBytes: r.bytes, AllowDirect: true, Duplicates: dedupWindow, SubjectTransform: streams.PausedTransform()}
 }
 
 // sideConfigs describes the streams of ack cursors and durable subscriptions.
 func (p *Provisioner) sideConfigs(r Retention) []jetstream.StreamConfig {
 	return []jetstream.StreamConfig{
 		{Name: streams.Acks, Subjects: []string{streams.AckPrefix + "*"}, Storage: jetstream.FileStorage, Replicas: p.client.Replicas,
-			MaxMsgsPerSubject: 1, MaxAge: 2 * r.age, MaxBytes: r.bytes / 4, AllowDirect: true, Duplicates: time.Second},
+			MaxMsgsPerSubject: 1, MaxAge: 2 * r.longestAge(), MaxBytes: r.bytes / 4, AllowDirect: true, Duplicates: time.Second},
 		{Name: streams.Follows, Subjects: []string{streams.FollowsPrefix + "*"}, Storage: jetstream.FileStorage, Replicas: p.client.Replicas,
 			MaxMsgsPerSubject: 1, MaxBytes: r.bytes / 8, Discard: jetstream.DiscardNew, Duplicates: time.Second},
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/nats-io/nats.go/jetstream"
 
 	"github.com/pushfleet/pushfleet/pushd/store/provision"
+	"github.com/pushfleet/pushfleet/pushd/store/streams"
 	"github.com/pushfleet/pushfleet/pushd/store/surplus"
 )
 
@@ -74,14 +75,14 @@ func (b *builder) compact(ctx context.Context, info *jetstream.StreamInfo) error
 	began, have := time.Now(), b.contents
 	b.compacted = compaction{deleted: b.deletedRule(info), upto: have.upto}
 	head, _ := b.tail.head(have.upto)
-	search := surplus.NewSearch(b.compacted.deleted, nil)
+	search := surplus.NewSearch(b.compacted.deleted, nil, streams.GroupOf)
 	if b.walk(ctx, have.identity, head.upto, search) != nil { // the tail has moved on, or the copy was discarded
 		b.compacted = compaction{}
 		return nil
 	}
 	b.compacted.restUntil = time.Now().Add(4 * time.Since(began))
 	b.tail.suspect(head.upto)
-	deleted := search.Result()
+	deleted := surplus.Union(search.Result(), b.expired(ctx, info, have.identity, have.upto))
 	rest := slices.DeleteFunc(slices.Clone(have.segments), func(s *segment) bool { return s.upto > have.upto })
 	var buffer []byte
 	for len(rest) > 0 && ctx.Err() == nil && !b.stale.Load() {

@@ -116,7 +116,7 @@ func New(client *streams.Client, log *msglog.Log, config Config, storeNodes func
 func identityOf(info *jetstream.StreamInfo) uint64 {
 	passing := []string{streams.MetaPaused, streams.MetaCancelling, streams.MetaLimits}
 	if provision.CountLimitOf(info).ByNodes {
-		passing = append(passing, streams.MetaCount, streams.MetaBefore)
+		passing = append(passing, streams.MetaCount, streams.MetaBefore, streams.MetaGroups)
 	}
 	h := fnv.New64a()
 	for _, key := range slices.Sorted(maps.Keys(info.Config.Metadata)) {

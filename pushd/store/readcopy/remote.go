@@ -35,7 +35,7 @@ func (c *Copy) Read(ctx context.Context, queries ...Query) []Result {
 	for i, q := range queries {
 		q.After = max(q.After, max(1, info.State.FirstSeq)-1)
 		if q.Rule == nil {
-			q.Rule = rule
+			q.Rule = rule.For(streams.GroupOf(q.Subject))
 		}
 		requests[i] = request{Query: q, identity: identity}
 	}

@@ -32,7 +32,7 @@ func (c *Copy) Surplus(ctx context.Context, info *jetstream.StreamInfo, rule sur
 	if skipCleaned {
 		deleted = c.deletedRule(info)
 	}
-	search := surplus.NewSearch(rule, deleted)
+	search := surplus.NewSearch(rule, deleted, streams.GroupOf)
 	if err := c.walk(ctx, identityOf(info), upto, search); err != nil {
 		c.Wake()
 		return nil, err

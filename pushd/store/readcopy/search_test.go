@@ -65,7 +65,7 @@ func TestWalkFindsWhatAFullSearchFinds(t *testing.T) {
 			deleted := []surplus.Rule{nil, {limit()}, rule.Until(limit().Upto)}[random.IntN(3)]
 			c.contents.first = 1 + random.Uint64N(100)
 			upto := 2000 - random.Uint64N(300)
-			got, want := surplus.NewSearch(rule, deleted), surplus.NewSearch(rule, deleted)
+			got, want := surplus.NewSearch(rule, deleted, nil), surplus.NewSearch(rule, deleted, nil)
 			for seq := upto; seq >= c.contents.first; seq-- {
 				want.Add(subjects[seq-1], surplus.Message{Seq: seq}, false)
 			}
@@ -87,11 +87,11 @@ func TestWalkReadsNoSegmentWithoutNewSurplus(t *testing.T) {
 		"user", "busy room",
 	}, 5)
 	rule := surplus.Rule{{Keep: 2, Upto: surplus.Always}}
-	if err := c.walk(t.Context(), 1, 10, surplus.NewSearch(rule, nil)); err != nil {
+	if err := c.walk(t.Context(), 1, 10, surplus.NewSearch(rule, nil, nil)); err != nil {
 		t.Fatal(err)
 	}
 	c.contents.segments[0].file.Close()
-	search := surplus.NewSearch(rule, rule.Until(10))
+	search := surplus.NewSearch(rule, rule.Until(10), nil)
 	if err := c.walk(t.Context(), 1, 12, search); err != nil || !slices.Equal(positionsOf(search), []uint64{9}) {
 		t.Errorf("got %v and %v, want position 9", positionsOf(search), err)
 	}

@@ -35,6 +35,7 @@ func MessageSubjects() []string { return []string{UserPrefix + "*", GroupPrefix 
 const (
 	MetaCount  = "pushfleet.count"
 	MetaBefore = "pushfleet.before"
+	MetaGroups = "pushfleet.groups"
 )
 
 // Blank is a name that AppendName never writes. Its records mean nothing.
@@ -123,6 +124,15 @@ func SubjectOf(kind store.Kind, group bool, to []byte) string {
 // IsChange reports whether a subject is that of edits or deleted frames.
 func IsChange(subject string) bool {
 	return len(subject) > len(changePrefix)+2 && strings.HasPrefix(subject, changePrefix)
+}
+
+// GroupOf returns the group whose messages, edits or deleted frames have a subject, or "" for a user.
+func GroupOf(subject string) string {
+	var m store.Message
+	if !ReadMessage(&m, subject, nil, nil) || !m.Group {
+		return ""
+	}
+	return string(m.To)
 }
 
 // ReadMessage decodes a record into m, except for its position. It is false for a blank.

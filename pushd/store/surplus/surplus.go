@@ -12,6 +12,8 @@ import (
 	"math"
 	"slices"
 	"sort"
+
+	"github.com/pushfleet/pushfleet/internal/config/grouppolicy"
 )
 
 // Always is the Upto of a limit that applies to future messages too.
@@ -21,10 +23,50 @@ const Always = math.MaxUint64
 type Limit struct {
 	Keep int32  `json:"keep"`
 	Upto uint64 `json:"upto"`
+	// Groups replace Keep for some subjects, with their messages_max plus the message that shows a loss. Only Rule.For
+	// and Search apply them.
+	Groups grouppolicy.Limits `json:"groups,omitempty"`
+}
+
+// bounds returns the lowest and the highest Keep of any subject.
+func (l Limit) bounds() (least, most int32) {
+	least, most = l.Keep, l.Keep
+	for own := range l.Groups.All() {
+		if own.Messages != 0 {
+			least, most = min(least, int32(own.Messages+1)), max(most, int32(own.Messages+1))
+		}
+	}
+	return least, most
+}
+
+// covers reports whether a limit keeps no more messages of any subject than another limit.
+func (l Limit) covers(other Limit) bool {
+	_, most := l.bounds()
+	least, _ := other.bounds()
+	return l.Groups == other.Groups && l.Keep <= other.Keep || most <= least
 }
 
 // Rule keeps the messages that all of its limits keep. The empty rule keeps everything.
 type Rule []Limit
+
+func (r Rule) hasGroups() bool {
+	return slices.ContainsFunc(r, func(l Limit) bool { return l.Groups != "" })
+}
+
+// For returns the rule of one group, or of any user for "".
+func (r Rule) For(group string) Rule {
+	if !r.hasGroups() {
+		return r
+	}
+	own := make(Rule, len(r))
+	for i, l := range r {
+		own[i] = Limit{Keep: l.Keep, Upto: l.Upto}
+		if messages := l.Groups.Of(group).Messages; messages != 0 {
+			own[i].Keep = int32(messages + 1)
+		}
+	}
+	return own
+}
 
 // KeepAt returns the lowest limit that applies to a position.
 func (r Rule) KeepAt(seq uint64) int32 {
@@ -147,6 +189,10 @@ type Search struct {
 	seeds         [2]maphash.Seed
 	subjects      map[subjectHash]counters
 	found         List
+
+	groupOf             func(subject string) string
+	subject             string // of the last message
+	ownRule, ownDeleted Rule   // of that subject
 }
 
 // subjectHash has 96 random bits, so two of 100 million subjects share one in fewer than 1 of 10^13 searches.
@@ -154,13 +200,26 @@ type subjectHash [3]uint32
 
 type counters struct{ rule, deleted Counter }
 
-// NewSearch returns a search for the surplus of a rule. It omits the surplus of the rule deleted.
-func NewSearch(rule, deleted Rule) *Search {
-	return &Search{rule: rule, deleted: deleted, seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, subjects: map[subjectHash]counters{}}
+// NewSearch returns a search for the surplus of a rule. It omits the surplus of the rule deleted. groupOf returns
+// the argument of Rule.For, and is needed only if a limit has Groups.
+func NewSearch(rule, deleted Rule, groupOf func(subject string) string) *Search {
+	if !rule.hasGroups() && !deleted.hasGroups() {
+		groupOf = nil
+	}
+	return &Search{rule: rule, deleted: deleted, groupOf: groupOf, ownRule: rule, ownDeleted: deleted,
+		seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, subjects: map[subjectHash]counters{}}
 }
 
 // KeepMin returns the number of messages up to which a subject has no surplus, in a log that begins at first.
-func (s *Search) KeepMin(first uint64) int { return int(s.rule.KeepAt(first)) }
+func (s *Search) KeepMin(first uint64) int {
+	keep := int32(math.MaxInt32)
+	for _, l := range s.rule {
+		if least, _ := l.bounds(); first <= l.Upto {
+			keep = min(keep, least)
+		}
+	}
+	return int(keep)
+}
 
 // CleanUpto returns a position. The search finds nothing for a subject that has no later message.
 func (s *Search) CleanUpto() uint64 {
@@ -168,7 +227,7 @@ func (s *Search) CleanUpto() uint64 {
 	for _, l := range s.rule {
 		var applied uint64
 		for _, d := range s.deleted {
-			if d.Keep <= l.Keep {
+			if d.covers(l) {
 				applied = max(applied, d.Upto)
 			}
 		}
@@ -183,13 +242,17 @@ func (s *Search) CleanUpto() uint64 {
 // have older ones. A hidden message is one that a back end has deleted. It does not count, so the search finds only
 // messages that Rule.Displaced covers.
 func (s *Search) Add(subject string, m Message, hidden bool) (more bool) {
+	if s.groupOf != nil && subject != s.subject {
+		group := s.groupOf(subject)
+		s.subject, s.ownRule, s.ownDeleted = subject, s.rule.For(group), s.deleted.For(group)
+	}
 	hash := maphash.String(s.seeds[0], subject)
 	key := subjectHash{uint32(hash), uint32(hash >> 32), uint32(maphash.String(s.seeds[1], subject))}
 	c := s.subjects[key]
 	kept, exists := !c.rule.Full(), !c.deleted.Full()
 	if !hidden {
-		kept = c.rule.Keeps(s.rule, m.Seq)
-		exists = c.deleted.Keeps(s.deleted, m.Seq)
+		kept = c.rule.Keeps(s.ownRule, m.Seq)
+		exists = c.deleted.Keeps(s.ownDeleted, m.Seq)
 	}
 	s.subjects[key] = c
 	if exists && !kept {

@@ -33,7 +33,7 @@ func TestDeletedMessagesLeaveTheirPlace(t *testing.T) {
 		}
 
 		// The cleaner keeps one more message, and so leaves the evidence of a loss.
-		search := NewSearch(Rule{{Keep: int32(keep + 1), Upto: Always}}, nil)
+		search := NewSearch(Rule{{Keep: int32(keep + 1), Upto: Always}}, nil, nil)
 		for _, m := range slices.Backward(lives) {
 			search.Add("subject", Message{Seq: m.Seq}, m.Deleted != 0)
 		}

@@ -31,7 +31,6 @@ type Knobs struct {
 	CloseWait                                  *knob.Duration
 	CoalesceDelay                              *knob.Duration
 	SlowWait                                   *knob.Duration
-	HistoryGroups, PublicGroups                *knob.List[string]
 	Deflate                                    *knob.Bool
 	GroupsOpen                                 *knob.Bool
 }
@@ -84,10 +83,6 @@ func NewKnobs(r *knob.Registry, fdMax int64) Knobs {
 			Help: `Maximum time that a message may wait in a connection's queue. If a message waits longer, the node closes the connection with the reason "slow". The node detects this within a second. With a value of 0, only the queue limits apply.`}, 0, 0, time.Hour),
 		Deflate: r.Bool(knob.Spec{Name: "websocket.deflate", Risk: knob.Medium, Acts: knob.NewConns,
 			Help: "If on, the node compresses messages of 256 bytes or more for WebSocket clients that support the permessage-deflate extension. This saves bandwidth and costs CPU."}, false),
-		HistoryGroups: knob.NewList(r, knob.Spec{Name: "groups.history", Access: true, Risk: knob.High,
-			Help: `List of groups whose members may fetch and replay all of the group's stored messages, including messages sent before they joined. Each entry is a group name or a prefix such as "room:*".`}, "PATTERN", push.ParsePattern),
-		PublicGroups: knob.NewList(r, knob.Spec{Name: "groups.public", Access: true, Risk: knob.High,
-			Help: `List of groups that anybody may read, including guests who connect with "?guest=1" and no token. On a node whose clients authenticate, the public channels of other protocols must be listed too. Each entry is a group name or a prefix such as "news:*". Removing a group closes the clients without a token in it.`}, "PATTERN", push.ParsePattern),
 		GroupsOpen: r.Bool(knob.Spec{Name: "groups.open", Access: true, Risk: knob.Medium,
 			Help: `If on, a client whose token has no "binds" claim (the list of groups that it may join) can join any group. If off, such a client belongs only to the groups that its token or the back end assigns.`}, false),
 	}

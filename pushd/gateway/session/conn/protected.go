@@ -2,9 +2,8 @@ package conn
 
 import (
 	"fmt"
-	"slices"
 
-	"github.com/pushfleet/pushfleet/internal/config/knob"
+	"github.com/pushfleet/pushfleet/internal/config/grouppolicy"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 )
@@ -19,7 +18,7 @@ type Access struct {
 	// application are then closed like all others, and its public channels need groups.public.
 	AuthenticatesNative bool
 
-	publicGroups *knob.List[string]
+	policies *grouppolicy.Lookup
 }
 
 // Anonymous reports whether nothing has authenticated a connection: it is a guest, or speaks the native protocol under
@@ -30,7 +29,7 @@ func (a *Access) Anonymous(c *Conn) bool {
 
 // IsPublic reports whether anybody may read a group. A pattern does not open a group that the dialect protects.
 func (a *Access) IsPublic(group string) bool {
-	return auth.MayBind(slices.Values(a.publicGroups.Get()), group) && (a.Dialect == nil || !a.Dialect.Protects(protocol.UseJoin, group))
+	return a.policies.Of(group).Public && (a.Dialect == nil || !a.Dialect.Protects(protocol.UseJoin, group))
 }
 
 // CheckProtected returns an error if a connection is anonymous, and this use of one of the names needs authorization.
@@ -61,5 +60,5 @@ func (a *Access) CheckUnsigned(c *Conn, group string) error {
 
 // HasHistory reports whether the members of a group may read all its stored messages.
 func (c *Core) HasHistory(group string) bool {
-	return auth.MayBind(slices.Values(c.Knobs.HistoryGroups.Get()), group)
+	return c.RouterKnobs.Policies.Of(group).History
 }

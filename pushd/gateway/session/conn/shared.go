@@ -53,7 +53,7 @@ func NewShared(core Core) *Shared {
 	return &Shared{
 		Core:     core,
 		Networks: Networks{allowKnob: core.Knobs.Allow, denyKnob: core.Knobs.Deny, plainKnob: core.Knobs.AllowPlain},
-		Access:   Access{publicGroups: core.Knobs.PublicGroups},
+		Access:   Access{policies: core.RouterKnobs.Policies},
 	}
 }
 

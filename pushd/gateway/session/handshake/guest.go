@@ -15,7 +15,7 @@ var noGuests = &wire.HTTPError{Status: http.StatusForbidden, Code: "forbidden",
 // admitGuest opens a session without a user.
 func (h *Handshakes) admitGuest(slot uint32, c *conn.Conn, r *wire.Request) {
 	switch {
-	case len(h.node.Knobs.PublicGroups.Get()) == 0:
+	case !h.node.RouterKnobs.Policies.AnyPublic():
 		h.reject(slot, push.CloseAuth, noGuests, r)
 	case r.Dispatch:
 		h.dispatch(slot, r, h.conns.GuestName(slot, c))

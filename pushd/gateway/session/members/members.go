@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/internal/config/grouppolicy"
 	"github.com/pushfleet/pushfleet/pushd/gateway/auth"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
 	"github.com/pushfleet/pushfleet/pushd/gateway/reactor"
@@ -22,6 +23,7 @@ import (
 type Set struct {
 	conns     *conn.Records
 	node      *conn.Core
+	policies  grouppolicy.Table // under which the connections were counted into presence groups
 	access    *conn.Access
 	doubt     func(push.Handle) // see conn.Shared
 	loop      *reactor.Loop
@@ -41,7 +43,7 @@ type SubscriptionVerifier func(token string, waited time.Duration) (auth.Subscri
 
 // New returns the users, groups and rights of a loop's connections.
 func New(r *conn.Records, access *conn.Access, doubt func(push.Handle), groups *router.Members, positions *position.Tracker, features *rooms.Set) *Set {
-	return &Set{conns: r, node: r.Node(), access: access, doubt: doubt, loop: r.Loop, groups: groups, rooms: features, positions: positions, grants: map[uint32][]grant{},
+	return &Set{conns: r, node: r.Node(), policies: r.Node().RouterKnobs.Policies.Table(), access: access, doubt: doubt, loop: r.Loop, groups: groups, rooms: features, positions: positions, grants: map[uint32][]grant{},
 		binds: map[uint32]patterns{}, sids: map[uint32]push.Login{}, tokens: conn.NewColumn[firstToken](r)}
 }
 

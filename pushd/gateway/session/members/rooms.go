@@ -56,8 +56,8 @@ func (m *Set) join(slot uint32, c *conn.Conn, cmd *protocol.Command, usual rooms
 	if cmd.Members && c.Is(conn.FlagGuest) {
 		return "forbidden", errors.New("guests get no member list: connect with a token")
 	}
-	if cmd.Members && !m.node.Router.Presence.Watches(group) {
-		return "no_presence", fmt.Errorf("group %q has no member list: add the group to the node's --presence-groups", group)
+	if cmd.Members && !m.hasPresence(group) {
+		return "no_presence", fmt.Errorf("group %q has no member list: give it presence = true in the configuration item groups, or add it to the node's --presence-groups", group)
 	}
 	if (cmd.Public || c.Is(conn.FlagGuest)) && m.node.Router.InReserve(group) { // or anybody could keep all applications from creating groups
 		return "group", errors.New("the node has too many groups to create another public group; raise the knob groups.max")
@@ -177,9 +177,12 @@ func (m *Set) keepsPass(slot uint32, c *conn.Conn, group string) bool {
 
 // attend counts a connection into a presence group or out of it: as the member of its pass, or else as its users.
 func (m *Set) attend(slot uint32, c *conn.Conn, group string, in bool) {
-	if !m.node.Router.Presence.Watches(group) {
-		return
+	if m.hasPresence(group) {
+		m.countConnection(slot, c, group, in)
 	}
+}
+
+func (m *Set) countConnection(slot uint32, c *conn.Conn, group string, in bool) {
 	if p := m.rooms.Pass(slot, group); p.Member != "" {
 		m.count(group, p.Member, p.Info, in)
 		m.alias(slot, c, p.Member, in)
@@ -192,7 +195,7 @@ func (m *Set) attend(slot uint32, c *conn.Conn, group string, in bool) {
 
 // attendAll is attend for all groups of a connection.
 func (m *Set) attendAll(slot uint32, c *conn.Conn, in bool) {
-	if m.node.Router.Presence.Any() {
+	if m.anyPresence() {
 		for _, group := range m.GroupNames(c) {
 			m.attend(slot, c, group, in)
 		}
@@ -201,11 +204,11 @@ func (m *Set) attendAll(slot uint32, c *conn.Conn, in bool) {
 
 // attendUser counts one user of a connection into its presence groups or out of them.
 func (m *Set) attendUser(slot uint32, c *conn.Conn, user, info string, in bool) {
-	if !m.node.Router.Presence.Any() {
+	if !m.anyPresence() {
 		return
 	}
 	for _, group := range m.GroupNames(c) {
-		if m.node.Router.Presence.Watches(group) && m.rooms.Member(slot, group) == "" {
+		if m.hasPresence(group) && m.rooms.Member(slot, group) == "" {
 			m.count(group, user, info, in)
 		}
 	}

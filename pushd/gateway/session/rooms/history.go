@@ -66,7 +66,7 @@ func (s *Set) History(slot uint32, cmd *protocol.Command) (code string, err erro
 	resume := cmd.Resume
 	switch {
 	case !allowed && !resume:
-		return "forbidden", fmt.Errorf("clients may not fetch the history of group %q: add it to the knob groups.history", r.group)
+		return "forbidden", fmt.Errorf("clients may not fetch the history of group %q: give it history = true in the configuration item groups, or add it to the knob groups.history", r.group)
 	case s.backend.Look == nil || !s.inbox.Keeps():
 		return "no_inbox", errors.New("the fleet has no message store; start a node with --inbox 1")
 	case own >= readsPerConn || len(s.reads) >= readsPerLoop:
