@@ -48,6 +48,9 @@ type Message struct {
 	// that message. Edited is when the store accepted this version.
 	Replaced bool  `json:"replaced,omitempty"`
 	Edited   int64 `json:"edited,omitempty"`
+
+	// Incomplete marks a streamed answer that its back end has abandoned or cancelled.
+	Incomplete bool `json:"incomplete,omitempty"`
 }
 
 // Gap tells that messages are missing: fetch anew what they would have told.

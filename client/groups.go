@@ -17,6 +17,7 @@ type group struct {
 	subscriptions []*Subscription
 	latecomers    []*Subscription // came after the join, and wait for the group's last value
 	roster        roster
+	answers       answers
 	token         roomToken
 
 	received string // position of the newest frame; the next request resumes from here
@@ -423,7 +424,7 @@ func (c *Client) address(f *frame) bool {
 		if gap || f.GPos != "" {
 			g.received, f.moves = f.GPos, !g.missed // a stored position must not pass a gap that is still to come
 		}
-	} else if f.Group != "" && f.Type == "" {
+	} else if f.Group != "" && (f.Type == "" || f.Type == "chunk") {
 		c.unheld[f.Group] = true
 	}
 	return true

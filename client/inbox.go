@@ -101,6 +101,7 @@ func (c *Client) handOut(ctx context.Context, own *listener) (idle []*listener, 
 	c.inbox = c.inbox[1:]
 	if len(f.to) == 1 {
 		f.list = f.to[0].roster.apply(&f)
+		c.applyChunk(f.to[0], &f)
 	}
 	t := c.begin(&f)
 	add := func(l *listener, gpos string) {
@@ -132,6 +133,11 @@ func (c *Client) handOut(ctx context.Context, own *listener) (idle []*listener, 
 func (o *SubscriptionOptions) call(ctx context.Context, f frame) error {
 	if f.list != nil && o.OnMembers != nil {
 		if err := o.OnMembers(ctx, *f.list); err != nil {
+			return err
+		}
+	}
+	if f.answer != nil && o.OnAnswer != nil {
+		if err := o.OnAnswer(ctx, *f.answer); err != nil {
 			return err
 		}
 	}

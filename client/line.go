@@ -32,6 +32,7 @@ type frame struct {
 	Message
 	Gap
 	change
+	chunkFields
 	Type    string   `json:"type"`
 	Pos     string   `json:"pos"`
 	GPos    string   `json:"gpos"`
@@ -68,6 +69,7 @@ type frame struct {
 
 	arrived time.Time       // of a message; zero for other frames
 	list    *Members        // of its group after the frame, if the frame changes it
+	answer  *Answer         // that the frame changes
 	only    []*Subscription // if not empty, no other listener gets the frame
 	to      []*group        // whose subscriptions get the frame
 	moves   bool            // GPos is the position of these groups after the frame, even if it is empty

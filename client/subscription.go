@@ -14,6 +14,9 @@ type SubscriptionOptions struct {
 	OnGap      func(context.Context, Gap) error
 	OnPresence func(context.Context, Presence) error
 	OnDelete   func(context.Context, Deletion) error
+	// OnAnswer gets the whole text of each streamed answer of the group, after the join and whenever it has grown. The
+	// finished answer then reaches OnMessage as one message with the same ID.
+	OnAnswer func(context.Context, Answer) error
 	// OnMembers gets all members of a presence group, after the join and after each change.
 	OnMembers func(context.Context, Members) error
 
@@ -63,7 +66,7 @@ func (c *Client) subscribe(name string, o SubscriptionOptions, gapFirst bool) *S
 	l, held := c.line, c.groups[name] != nil
 	g := c.hold(name)
 	pos, stored, _ := strings.Cut(o.Pos, "~")
-	isLate := g.known && !g.removed && !g.postponed && pos == "" && o.OnMessage != nil
+	isLate := g.known && !g.removed && !g.postponed && pos == "" && (o.OnMessage != nil || o.OnAnswer != nil)
 	if text, _ := g.token.current(); o.Token != nil && text == "" {
 		g.token.expire() // another subscription's no
 	}

@@ -117,6 +117,8 @@ type StoredMessage struct {
 	Time     int64 `json:"time"` // when it was first stored, in milliseconds since 1970
 	Replaced bool  `json:"replaced"`
 	Edited   int64 `json:"edited"` // with Replaced: when it was last edited
+
+	Incomplete bool `json:"incomplete"` // it is a streamed answer that was abandoned or cancelled
 }
 
 // Job is a message that is sent at a limited rate.

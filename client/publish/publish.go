@@ -113,12 +113,13 @@ type Publisher struct {
 }
 
 type message struct {
-	line  []byte
-	id    string // as a node reports it
-	until time.Time
-	again bool // a node may have had it
-	store bool // its class is stored
-	done  func(Result, error)
+	line    []byte
+	id      string // as a node reports it
+	until   time.Time
+	again   bool // a node may have had it
+	store   bool // its class is stored
+	isChunk bool
+	done    func(Result, error)
 
 	earlier Result // what the earlier attempts have counted
 }
@@ -135,12 +136,16 @@ func New(nodes []string, o Options) *Publisher {
 // Send sends a message and returns what became of it. If ctx ends before that is known, the message may
 // be sent all the same. A refusal by the node is an *Error.
 func (p *Publisher) Send(ctx context.Context, m Message) (Result, error) {
+	return p.send(ctx, m, chunk{})
+}
+
+func (p *Publisher) send(ctx context.Context, m Message, c chunk) (Result, error) {
 	type answer struct {
 		Result
 		error
 	}
 	answered := make(chan answer, 1)
-	if err := p.Queue(ctx, m, func(r Result, err error) { answered <- answer{r, err} }); err != nil {
+	if err := p.queue(ctx, m, c, func(r Result, err error) { answered <- answer{r, err} }); err != nil {
 		return Result{}, err
 	}
 	select {
@@ -154,6 +159,10 @@ func (p *Publisher) Send(ctx context.Context, m Message) (Result, error) {
 // Queue has a message sent behind all before it. It waits while 10,000 are unanswered. done, if it is
 // not nil, is told what became of the message, and must not wait.
 func (p *Publisher) Queue(ctx context.Context, m Message, done func(Result, error)) error {
+	return p.queue(ctx, m, chunk{}, done)
+}
+
+func (p *Publisher) queue(ctx context.Context, m Message, c chunk, done func(Result, error)) error {
 	if err := jsontext.CheckNames([]string{m.User, m.Group, m.ID, m.Key, m.Event, m.From}, m.Users, m.Groups); err != nil {
 		return err
 	}
@@ -171,7 +180,8 @@ func (p *Publisher) Queue(ctx context.Context, m Message, done func(Result, erro
 	if p.made++; m.ID == "" {
 		m.ID = fmt.Sprintf("%s:%d", p.name, p.made)
 	}
-	p.waiting = append(p.waiting, &message{line: encode(m, data), id: m.ID, until: time.Now().Add(patience), store: m.Class == "stored" || m.Replace, done: done})
+	p.waiting = append(p.waiting, &message{line: encode(m, c, data), id: m.ID, isChunk: c.Chunk != 0,
+		until: time.Now().Add(patience), store: m.Class == "stored" || m.Replace, done: done})
 	if p.idle == nil {
 		p.idle = make(chan struct{})
 		go p.run() // ends when nothing waits
@@ -200,7 +210,7 @@ func (p *Publisher) Flush(ctx context.Context) error {
 }
 
 // encode writes the line of a message.
-func encode(m Message, data json.RawMessage) []byte {
+func encode(m Message, c chunk, data json.RawMessage) []byte {
 	ttl := ""
 	if m.TTL > 0 {
 		ttl = fmt.Sprintf("%dms", (m.TTL+time.Millisecond-1)/time.Millisecond)
@@ -224,7 +234,8 @@ func encode(m Message, data json.RawMessage) []byte {
 
 		AckTimeout float64 `json:"ack_timeout,omitempty"`
 		EventTime  int64   `json:"event_time,omitempty"`
-	}{m.User, m.Users, m.Group, data, m.ID, m.Class, ttl, m.Key, m.Groups, m.Event, m.From, m.Except, m.Retain, m.Replace, m.AckTimeout.Seconds(), millis(m.EventTime)})
+		chunk
+	}{m.User, m.Users, m.Group, data, m.ID, m.Class, ttl, m.Key, m.Groups, m.Event, m.From, m.Except, m.Retain, m.Replace, m.AckTimeout.Seconds(), millis(m.EventTime), c})
 	if err != nil {
 		panic(err) // strings, and data that was encoded before
 	}

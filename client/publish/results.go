@@ -66,6 +66,9 @@ func (p *Publisher) answers(r io.Reader, batch []*message) error {
 
 // apply settles a message with its result, or returns the reason to send it again.
 func (p *Publisher) apply(a lineResult, m *message, mayLeave bool) error {
+	if m.isChunk && p.chunkMayPass(a, m) {
+		return errors.New("the nodes have not confirmed the chunk")
+	}
 	if a.Code != "" {
 		p.fail(m, &Error{a.Code, a.Error})
 		return nil

@@ -28,7 +28,7 @@ func apiOf(file string) string {
 	switch {
 	case !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") || under("pushd/node/problems.go", "pushd/control/membership/", "pushd/store/manager/problems.go"):
 		return ""
-	case under("pushd/gateway/tap/", "pushd/gateway/dispatch/"):
+	case under("pushd/gateway/tap/", "pushd/gateway/dispatch/", "pushd/gateway/answers/"):
 		return nodeErrors
 	case under("pushd/gateway/", "pushd/broker/events/feeds.go"):
 		return clientErrors

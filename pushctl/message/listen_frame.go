@@ -33,9 +33,11 @@ type frame struct {
 	Code    json.RawMessage `json:"code"` // a number in close, a word in error
 	Message string          `json:"message"`
 
-	Replaced bool   `json:"replaced"`
-	All      bool   `json:"all"`
-	StoreSeq uint64 `json:"store_seq"`
+	Done       bool   `json:"done"`
+	Incomplete bool   `json:"incomplete"`
+	Replaced   bool   `json:"replaced"`
+	All        bool   `json:"all"`
+	StoreSeq   uint64 `json:"store_seq"`
 }
 
 // closed says that a close frame came and what it held.
@@ -97,7 +99,7 @@ func (l *listener) show(f *frame, raw []byte) error {
 
 func frameText(f *frame) (string, table.Mark) {
 	switch f.Type {
-	case "", "deleted":
+	case "", "deleted", "chunk":
 		head := cmp.Or(f.Type, strconv.Itoa(int(f.Seq)))
 		for _, p := range [][2]string{{"group ", f.Group}, {"id ", f.ID}} {
 			if p[1] != "" {
@@ -121,6 +123,10 @@ func frameText(f *frame) (string, table.Mark) {
 
 func contentText(f *frame) string {
 	switch {
+	case f.Incomplete:
+		return "  incomplete  " + string(f.Data)
+	case f.Done:
+		return "  done  " + string(f.Data)
 	case f.Replaced:
 		return "  replaced  " + string(f.Data)
 	case f.Type == "":

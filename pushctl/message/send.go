@@ -46,15 +46,20 @@ func sendFlags() []cli.Flag {
 func Send(e *app.Env) *cli.Command {
 	return &cli.Command{
 		Name: "send", Category: "messages", Usage: "send a message to users or a group",
-		UsageText: "pushctl send USER… DATA\npushctl send --group GROUP DATA",
+		UsageText: "pushctl send USER… DATA\npushctl send --group GROUP DATA\npushctl send --group GROUP --stream",
 		Description: `DATA is a JSON value, "@FILE" to read a file, or "-" to read standard input. Data that is not JSON is sent as a string. In a fleet, the node forwards the message to the other nodes.
 
   pushctl send u-88121 '{"text":"hello"}'
   pushctl send u-1 u-2 @offer.json --class volatile --ttl 10s
   pushctl send --group room:7 --id m-1 --replace '"corrected"'
-  date | pushctl send --group ops -`,
-		Flags: append(sendFlags(), &cli.BoolFlag{Name: "replace", Usage: "edit the stored message with this --id, of one user or group"}),
+  date | pushctl send --group ops -
+  make | pushctl send --group builds --stream`,
+		Flags: append(sendFlags(), &cli.BoolFlag{Name: "replace", Usage: "edit the stored message with this --id, of one user or group"},
+			&cli.BoolFlag{Name: "stream", Usage: "with --group: send standard input as a streamed answer, while it is being written"}),
 		Action: func(c *cli.Context) error {
+			if c.Bool("stream") {
+				return streamAnswer(e, c)
+			}
 			least := 2
 			if c.String("group") != "" {
 				least = 1

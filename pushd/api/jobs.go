@@ -186,6 +186,8 @@ func (p *Server) checkJobPart(g *access.Grant, o *pushdapi.JobOrder) error {
 	switch {
 	case o.User != "" || o.Groups != nil || o.App != "" && o.Group != "" || o.Users != nil && o.App+o.Group != "":
 		return &message.Error{Code: "bad_target", Message: "a job can have only one of users, group and app; omit all three to send to all users"}
+	case o.Append || o.Done || o.Incomplete || o.Chunk != 0:
+		return message.BadField("a job cannot be part of an answer; send each chunk with POST /v1/send")
 	case o.Replace:
 		return message.BadField("replace is not allowed in a job; edit each message with POST /v1/send")
 	case o.EventTime != 0:

@@ -139,7 +139,7 @@ func TestRightsOfEveryRoute(t *testing.T) {
 		{"PUT /v1/users/{user}/groups/{group}", "", "", "only-groups shop"},
 		{"DELETE /v1/users/{user}/groups/{group}", "", "", "only-groups shop"},
 		{"GET /v1/groups/{group}/messages", "", "", "only-groups shop shop-groups"},
-		{"GET /v1/groups", "", "", "only-groups shop shop-groups shop-users"},
+		{"GET /v1/groups", "", "", "only-groups shop shop-groups shop-users chat"},
 		{"GET /v1/groups/{group}/policy", "", "", "only-groups shop shop-groups"},
 		{"GET /v1/groups/{group}/last", "", "", "only-groups shop shop-groups"},
 		{"GET /v1/groups/{group}/members", "", "", "only-groups shop shop-groups"},
@@ -177,7 +177,12 @@ func TestRightsOfEveryRoute(t *testing.T) {
 }
 
 func TestTokenSeesNoNamesOfOtherApplications(t *testing.T) {
-	_, _, ask := bearers(t)
+	r, _, ask := bearers(t)
+	for _, group := range []string{"chat:lobby", "shop:open"} {
+		if _, err := r.Router.GroupJoin(group, 0); err != nil {
+			t.Fatal(err)
+		}
+	}
 	f := func(token, call, body, want string) {
 		t.Helper()
 		if _, text := ask(token, call, body); strings.Contains(text, "chat:") || !strings.Contains(text, want) {
@@ -194,6 +199,7 @@ func TestTokenSeesNoNamesOfOtherApplications(t *testing.T) {
 	f("shop", "GET /v1/messages/m", "", `"event":"published","id":"m","user":"shop:cy","class":"normal"`)
 	f("shop", "GET /v1/messages/m", "", `"group":"shop:news","token":"shop"`)
 	f("shop", "PUT /v1/users/shop:ann/groups/shop:news", "", `["shop:news"]`)
+	f("shop", "GET /v1/groups", "", `{"groups":[{"group":"shop:open"`)
 	f("shop", "GET /v1/groups/shop:news/members?n=1", "", `[{"user":"shop:ann","connections":1}],"more":true`)
 	f("shop-groups", "GET /v1/groups/shop:news/members?after=shop:ann", "", `[{"user":"shop:cy","connections":1}]}`)
 	f("shop", "POST /v1/jobs", `{"rate":1,"data":1,"group":"shop:news"}`, `"users":2,"skipped":1`)

@@ -112,7 +112,7 @@ func (p *Server) takeSend(ctx context.Context, w http.ResponseWriter, body []byt
 		p.sendReplace(ctx, w, m)
 		return false
 	}
-	o := broker.Options{Caller: callerOf(ctx), Wait: wait, Here: here, MayRefuse: true, Upload: httpconn.UploadTime(w)}
+	o := broker.Options{Caller: callerOf(ctx), Wait: wait, Here: here && !m.IsChunk(), MayRefuse: true, Upload: httpconn.UploadTime(w)}
 	if _, internal := w.(*memoryResponse); internal {
 		o.Token, o.MayRefuse = jobToken, false
 	}
@@ -179,7 +179,7 @@ func (p *Server) acceptSend(ctx context.Context, w http.ResponseWriter, body []b
 	default:
 		p.refuseMessage(w, err)
 	}
-	return err == nil
+	return err == nil && (!m.IsChunk() || p.acceptChunk(ctx, w, m))
 }
 
 // answerSend writes the response for the result of a publish. It returns the same as takeSend.

@@ -316,6 +316,9 @@ func (s *stream) endLine(line []byte) {
 		s.replace(number, m)
 		return
 	}
+	if m.IsChunk() && !s.acceptChunk(number, m) {
+		return
+	}
 	if s.results.each {
 		s.launch(number, m)
 		return

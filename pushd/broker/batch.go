@@ -175,7 +175,11 @@ func (b *batch) encode(s *message.Message, user *message.Text, transit slab.Age)
 	}
 	meta := slab.Meta{At: b.at, Published: b.published, Transit: transit, Class: s.Class}
 	now := reactor.MS(b.at)
-	if window := b.p.Knobs.DedupWindow.Get(); window > 0 && s.ID.Given() {
+	if s.Chunk.IsFrame && b.noteChunk(s) {
+		b.drop(s, user, push.DropDuplicate)
+		return 0, push.DropDuplicate
+	}
+	if window := b.p.Knobs.DedupWindow.Get(); window > 0 && s.ID.Given() && !s.Chunk.IsFrame {
 		place, seen := b.p.dedup.remember(max(1, b.sum(to.Val, s.ID.Val)), kind, now, uint32(window/time.Millisecond))
 		if seen {
 			b.drop(s, user, push.DropDuplicate)
@@ -314,6 +318,9 @@ func (b *batch) mirrors() bool { return b.p.Tap != nil && b.p.Tap.Active() }
 func (b *batch) mirror(s *message.Message, user *message.Text) {
 	m := &b.mirrored
 	*m = teewire.Message{At: b.at, Group: s.Group.Val, ID: s.ID.Val, Key: s.Key.Val, Class: byte(s.Class), TTL: s.TTL, Data: b.oneLine(s), Arrival: b.source.arrival}
+	if s.Chunk.IsFrame { // the target gets a plain message, which must not count as a duplicate
+		m.ID = nil
+	}
 	if user != nil {
 		m.User, m.Group = user.Val, nil
 	}

@@ -98,6 +98,8 @@ type Config struct {
 	// ExpectsStore reports whether another node holds the store, or may hold it. It may be nil.
 	ExpectsStore func() bool
 
+	Holders Holders // may be set until the first message
+
 	History *history.Log // nil: no history is recorded
 	Apps    apps.Set
 }
@@ -115,10 +117,11 @@ type Broker struct {
 	posting atomic.Int32 // batches that have given up their slot to wait for a full queue
 	moved   atomic.Bool  // the successor process has taken over
 
-	requests atomic.Uint64
-	paused   atomic.Pointer[pause] // nil unless a Hold is in progress
-	arrival  arrival
-	clients  clientQueue
+	requests  atomic.Uint64
+	paused    atomic.Pointer[pause] // nil unless a Hold is in progress
+	arrival   arrival
+	clients   clientQueue
+	refreshes refreshes
 
 	relayWait *sync.Cond    // see wakeRelay
 	entrance  chan struct{} // see takeSlot

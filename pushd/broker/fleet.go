@@ -76,6 +76,8 @@ const (
 	fieldLabels    // how many bytes at the end of the data are the labels
 	fieldRetained  // when a retained message was published, in µs since 1970
 	fieldAccepted  // see slab.Meta.Published
+	fieldChunk     // see message.Chunk.Pack
+	fieldBegan     // see message.Chunk
 )
 
 // forwarded is the messages of an intake that go to their owners.
@@ -103,7 +105,7 @@ func (in *intake) forward(s *message.Message, user *message.Text) {
 	} else {
 		e.Bytes(fieldGroup, s.Group.Raw)
 	}
-	e.Uint(fieldMark, in.nextMark())
+	e.Uint(fieldMark, in.markOf(s))
 	e.Uint(fieldPublished, in.stamp(s))
 	e.Uint(fieldAccepted, uint64(in.published))
 	e.Bytes(fieldID, s.ID.Raw)
@@ -120,8 +122,12 @@ func (in *intake) forward(s *message.Message, user *message.Text) {
 	if s.Retain {
 		e.Int(fieldRetained, time.Now().UnixMicro())
 	}
-	m := routing.Message{To: in.fleet.NameOf(user == nil, to.Val), Everywhere: s.Retain, Receipt: in.receipt.ID(), Body: bytes.Clone(e)}
-	if s.ID.Given() && in.p.Knobs.DedupWindow.Get() > 0 {
+	if s.Chunk != (message.Chunk{}) {
+		e.Uint(fieldChunk, s.Chunk.Pack())
+		e.Int(fieldBegan, s.Chunk.Began)
+	}
+	m := routing.Message{To: in.fleet.NameOf(user == nil, to.Val), Everywhere: s.Retain || s.Chunk.Everywhere, Receipt: in.receipt.ID(), Body: bytes.Clone(e)}
+	if s.ID.Given() && !s.Chunk.IsFrame && in.p.Knobs.DedupWindow.Get() > 0 {
 		key := keyed.Key{0: uint64(m.To)}
 		m.ID = max(1, key.Sum(s.ID.Val))
 	}

@@ -19,8 +19,9 @@ type intake struct {
 	batch
 	fleet     Fleet // nil if the messages are for this node only
 	forwarded forwarded
-	sole      bool           // the call has one message
-	meter     *traffic.Meter // nil: the messages are not counted
+	chunk     message.Message // the frame of the chunk that is being added
+	sole      bool            // the call has one message
+	meter     *traffic.Meter  // nil: the messages are not counted
 	sampler   traffic.Sampler
 }
 
@@ -44,6 +45,8 @@ func (in *intake) begin(now int64, r *receipt.Receipt) {
 // add routes one parsed message to its users, its groups or everybody.
 func (in *intake) add(s *message.Message) {
 	switch {
+	case s.IsChunk() && !s.Chunk.IsFrame:
+		in.addChunk(s)
 	case s.User.Given():
 		in.toUser(s, &s.User)
 	case len(s.Users) > 0:
@@ -101,7 +104,7 @@ func (in *intake) toMany(s *message.Message) {
 	if s.Retain { // first, so that a subscriber who misses the message finds the value
 		in.keepLast(s, time.Now().UnixMicro())
 	}
-	mark := in.nextMark()
+	mark := in.markOf(s)
 	if in.fleet == nil && in.p.Fleet != nil && in.p.Fleet.Any() {
 		mark = recent.Local
 	}

@@ -101,6 +101,10 @@ func (b *relayBatch) decode(body []byte, from routing.Source) (way transit.Way, 
 			s.Data, f.Err = s.Data[:cut], s.ParseLabels(s.Data[cut:])
 		case fieldRetained:
 			s.Retain, b.retainedAt = true, f.Int()
+		case fieldChunk:
+			s.Chunk.Unpack(f.Uint)
+		case fieldBegan:
+			s.Chunk.Began = f.Int()
 		case fieldMark:
 			b.entryMark = f.Uint
 		case fieldAccepted:

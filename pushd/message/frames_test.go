@@ -16,7 +16,7 @@ func TestServerFrames(t *testing.T) {
 		if err != nil || got.Type != f.Text("type") || got.Group != f.Text("group") || got.From != f.Text("from") || string(got.Data) != f.Raw("data") {
 			t.Errorf("ReadFrame returns %+v, %v", got, err)
 		}
-		if Typed(tail) != (got.Type != "") || string(ExceptOf(tail)) != f.Text("except") {
+		if Typed(tail) != (got.Type != "" && got.Type != "chunk") || string(ExceptOf(tail)) != f.Text("except") {
 			t.Errorf("Typed returns %v, and ExceptOf %q", Typed(tail), ExceptOf(tail))
 		}
 		if got.Type != "" || got.Retained || f.Text("gpos") != "" || f.Raw("time") != "" {

@@ -33,6 +33,7 @@ type Message struct {
 	Data                 []byte // one valid JSON value; set it with SetData unless it is known to be on one line
 	Retain               bool   // it becomes the last value of its groups
 	Replace              bool   // it is a new version of the stored message with its ID
+	Chunk                Chunk
 	Class                push.Class
 	TTL                  time.Duration // 0 means no limit
 	AckTimeout           time.Duration // until the event unacked; 0 means no event
@@ -120,6 +121,8 @@ func (m *Message) CheckTarget(all bool) error {
 		return &Error{Code: "no_target", Message: "the message has no target; specify user, users, group or groups (for all users: POST /v1/broadcast)"}
 	case n == 0 && m.blank != "": // a variable that was not set must not mean everybody
 		return BadField("%s is null or empty: name a group, or leave the field out to send to everybody", m.blank)
+	case m.Chunk != Chunk{}:
+		return m.checkChunk()
 	case m.Replace:
 		return cmp.Or(m.checkReplace(), m.checkBroadcast(all, n))
 	case n == 0 && m.Class == push.ClassStored:

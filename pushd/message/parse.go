@@ -42,6 +42,7 @@ func Parse(line []byte, m *Message) error {
 	if m.Replace && m.Class == push.ClassNormal {
 		m.Class = push.ClassStored
 	}
+	m.fillLastChunk()
 	return m.CheckData()
 }
 
@@ -120,7 +121,10 @@ func (m *Message) field(sc *scanner, raw []byte) error {
 	if known, err := m.label(sc, name); known {
 		return err
 	}
-	return &Error{Code: "unknown_field", Message: fmt.Sprintf("unknown field %q; use user, users, group, groups, data, id, class, ttl, ack_timeout, key, event, event_time, from, except, retain, replace", name)}
+	if known, err := m.chunkField(sc, name); known {
+		return err
+	}
+	return &Error{Code: "unknown_field", Message: fmt.Sprintf("unknown field %q; use user, users, group, groups, data, id, class, ttl, ack_timeout, key, event, event_time, from, except, retain, replace, append, done, chunk, incomplete", name)}
 }
 
 // noteBlank records a target field that left the message without a target, and returns err.

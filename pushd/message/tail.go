@@ -4,7 +4,7 @@ import "strconv"
 
 // The tail of a data frame is the part that all its receivers share:
 //
-//	["except":"…",]["id":"…",]["user":"…",|"group":"…",]["event":"…",]["from":"…",]["ack_timeout":SECONDS,]"data":…}
+//	["except":"…",]["id":"…",]["user":"…",|"group":"…",]["event":"…",]["from":"…",]["ack_timeout":SECONDS,][fields of Chunk,]"data":…}
 //
 // It never holds a line break, so that every transport can frame by lines.
 const (
@@ -29,7 +29,7 @@ func fieldLen(name string, t *Text) int {
 // TailLen is the length of the tail for one user, or for the group or everybody if user is nil.
 func (m *Message) TailLen(user *Text) int {
 	n := fieldLen(tailID, &m.ID) + len(tailData) + len(m.Data) + len(tailEnd)
-	n += fieldLen(tailExcept, &m.Except) + fieldLen(tailEvent, &m.Event) + fieldLen(tailFrom, &m.From)
+	n += fieldLen(tailExcept, &m.Except) + fieldLen(tailEvent, &m.Event) + fieldLen(tailFrom, &m.From) + m.Chunk.fieldsLen()
 	if m.AckTimeout > 0 {
 		n += len(m.appendAckTimeout(make([]byte, 0, 48)))
 	}
@@ -61,6 +61,9 @@ func (m *Message) AppendTail(dst []byte, user *Text) []byte {
 	dst = appendField(dst, tailFrom, &m.From)
 	if m.AckTimeout > 0 {
 		dst = m.appendAckTimeout(dst)
+	}
+	if m.Chunk.IsFrame || m.Chunk.Incomplete {
+		dst = m.Chunk.appendFields(dst)
 	}
 	dst = append(dst, tailData...)
 	return append(m.AppendData(dst), tailEnd...)

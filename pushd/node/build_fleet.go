@@ -4,6 +4,7 @@ import (
 	"context"
 	"strings"
 
+	"github.com/pushfleet/pushfleet/pushd/broker"
 	"github.com/pushfleet/pushfleet/pushd/cluster/ask"
 	"github.com/pushfleet/pushfleet/pushd/cluster/catchup"
 	"github.com/pushfleet/pushfleet/pushd/cluster/fleet"
@@ -40,6 +41,7 @@ func (n *Node) buildRequests() {
 		return
 	}
 	n.buildCatchUp(asker.AskOne)
+	n.shareAnswers(asker)
 	n.api.Others, n.api.Dropped = asker, n.member.Dropped
 	n.api.Stopped, n.api.AwaitRevocations = n.member.Stopped, n.awaitRevocations
 	asker.Expected = n.member.Expected
@@ -75,6 +77,8 @@ func (n *Node) answer(ctx context.Context, question string) []byte {
 		return n.tickets.Answer(question)
 	case strings.HasPrefix(question, catchup.Question):
 		return n.catchUp.Answer(question)
+	case strings.HasPrefix(question, broker.AnswerQuestion):
+		return n.publish.AnswerForNode(ctx, question)
 	case strings.HasPrefix(question, erase.Question):
 		return n.eraser.Answer(question)
 	}

@@ -34,7 +34,7 @@ func (n *Node) Start(ctx context.Context) error {
 		_ = first.Do(ctx, first.Table.Meter().Upgraded) // a stopped loop need not count
 		n.runBackground(n.admin.UpdateCounters)
 	}
-	n.runBackground(n.housekeep, n.figures.Watch, n.publish.TellPresence, n.publish.PublishForClients, n.pusher.counts.Run, n.items.Watch, n.revocations.Run, n.eraser.RunSweeps, n.lastValues.Run)
+	n.runBackground(n.housekeep, n.figures.Watch, n.publish.TellPresence, n.publish.PublishForClients, n.pusher.counts.Run, n.items.Watch, n.revocations.Run, n.eraser.RunSweeps, n.lastValues.Run, n.publish.SweepAnswers)
 	if n.tokens != nil {
 		n.runBackground(n.tokens.Watch)
 	}
@@ -113,6 +113,7 @@ func (n *Node) startLoops() error {
 	}
 	setup := loops.Setup{Listeners: n.listeners.All(), Later: n.heir != nil || n.joining, Rooms: rooms.Node{FromClient: n.publish.FromClient},
 		Wrap: func(loop int, table reactor.Handler) reactor.Handler { return n.planted.wrap(loop, table, n.stop) }}
+	setup.Rooms.RefreshAnswers = func(group string) { n.publish.RefreshAnswers(group, nil) }
 	if n.inbox != nil {
 		setup.Rooms.Look = rooms.Limited(n.inbox.Look)
 	}

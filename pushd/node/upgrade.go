@@ -96,6 +96,9 @@ func (n *Node) checkInstalled() error {
 	if err == nil && isOldest && n.revocations.HasEdits() {
 		return fmt.Errorf("the installed pushd is release %s, which would lose the messages that were edited: install the newer release again", build.Oldest)
 	}
+	if err == nil && isOldest && n.shared.Router.Answers.Open() > 0 {
+		return fmt.Errorf("the installed pushd is release %s, which would lose the streamed answers that are open: install the newer release again, or wait until they have ended", build.Oldest)
+	}
 	if err == nil && isOldest && len(n.items.Groups.Get()) > 0 {
 		return fmt.Errorf("the installed pushd is release %s, which ignores the item groups, with its rights, limits and stored last values: install the newer release again, or first run pushctl config unset groups", build.Oldest)
 	}

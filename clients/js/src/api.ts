@@ -31,6 +31,8 @@ export interface Message {
   from?: string;
   /** This is the group's last value, sent because the client has joined. */
   retained?: boolean;
+  /** This is a streamed answer that its back end has abandoned or cancelled. */
+  incomplete?: boolean;
   /** The position of a stored group message, as in its history. */
   storeSeq?: number;
   /** When the store accepted a stored message, in milliseconds since 1970. Other messages have no time. */

@@ -1,6 +1,9 @@
 // For back ends: sends messages in order, and retries them with the same ID after a network error or an overload.
 import { failure, refusal } from "./errors.js";
 import { eachLine } from "./lines.js";
+import { writeAnswer, type AnswerOptions, type AnswerWriter, type Chunk } from "./publish-answer.js";
+
+export type { AnswerOptions, AnswerWriter };
 
 export interface Message {
   /** To whom: one of the four. */
@@ -64,6 +67,8 @@ export interface Publisher {
    * its recipients. Otherwise the error's `result` has the counts so far, and sending it again with the same `id` completes it.
    */
   readonly send: (message: Message) => Promise<Result>;
+  /** Begins a streamed answer to a group. Its chunks are sent like messages. */
+  readonly answer: (options: AnswerOptions) => AnswerWriter;
   /** Resolves when at most so many messages are unanswered: before the end, or before the next of very many. */
   readonly flush: (atMost?: number) => Promise<void>;
 }
@@ -84,6 +89,7 @@ interface Waiting {
   again: boolean; // a node may have had it
   earlier?: Result; // what the earlier attempts have counted
   store: boolean; // its class is stored
+  isChunk: boolean;
   resolve: (result: Result) => void;
   reject: (error: Error) => void;
 }
@@ -100,7 +106,11 @@ const uniqueName = (): string =>
  */
 export function publisher(nodes: string | string[], options: Options = {}): Publisher {
   const sender = new Sender([nodes].flat().filter(node => !invalid.test(node)).map(node => node.replace(/\/+$/, "")), options);
-  return { send: message => sender.send(message), flush: atMost => sender.flush(atMost) };
+  return {
+    send: message => sender.send(message),
+    answer: answer => writeAnswer(chunk => sender.send(chunk), { ...answer, id: answer.id ?? uniqueName() }),
+    flush: atMost => sender.flush(atMost),
+  };
 }
 
 class Sender {
@@ -116,7 +126,7 @@ class Sender {
 
   constructor(readonly nodes: string[], readonly options: Options) {}
 
-  async send(message: Message): Promise<Result> {
+  async send(message: Message & Chunk): Promise<Result> {
     if (this.#waiting.size >= most) throw failure("busy", `${most} messages are awaiting a response: await flush(${most / 2}) before you publish more`);
     if (!this.nodes.length) throw failure("unreachable", "the publisher needs at least one address that starts with http:// or https://");
     const id = message.id ?? `${this.#name}:${++this.#sent}`;
@@ -127,7 +137,7 @@ class Sender {
       throw failure("bad_json", `cannot serialize the message as JSON: ${error}`);
     }
     return new Promise((resolve, reject) => {
-      this.#waiting.add({ line, bytes: bytesOf(line), id, until: Date.now() + patienceMs, again: false, store: message.class === "stored" || !!message.replace, resolve, reject });
+      this.#waiting.add({ line, bytes: bytesOf(line), id, until: Date.now() + patienceMs, again: false, store: message.class === "stored" || !!message.replace, isChunk: !!message.chunk, resolve, reject });
       if (!this.#running) void this.#run();
     });
   }
@@ -220,11 +230,18 @@ class Sender {
     else if (!code && !result.pending) this.#isolated.clear();
     const retry = dropped["store"] ?? dropped["draining"] ? "the node is shutting down or cannot store the message" // no recipient gets it twice
       : message.store && result.pending ? "the store has not confirmed the message"
+      : message.isChunk && this.#chunkMayPass(message, code, result) ? "the nodes have not confirmed the chunk"
       : isolated && mayLeave ? "the node does not reach the rest of the fleet"
       : undefined;
     if (!code) message.earlier = result;
     if (!retry) this.#settle(message, code ? failure(code, String(error)) : result);
     return retry;
+  }
+
+  /** Reports whether a chunk needs another attempt. It can have been refused because an earlier chunk needs one. */
+  #chunkMayPass(message: Waiting, code: string | undefined, { pending, dropped }: Result): boolean {
+    const [oldest] = this.#waiting;
+    return !!pending || !!dropped?.["link_full"] || code === "unreachable" || code === "answer_gap" && oldest !== message;
   }
 
   /** Rejects the messages if the refusal is final, and throws if another attempt may work. */

@@ -143,6 +143,7 @@ export function useSubscription(connection: RoomConnection | undefined, group: s
         return latest.current.onGap?.(gap);
       },
       token: latest.current.token && ((signal, refused) => latest.current.token ? latest.current.token(signal, refused) : null),
+      onAnswer: latest.current.onAnswer && (answer => latest.current.onAnswer?.(answer)),
       onMembers: latest.current.onMembers && ((members, crowded) => latest.current.onMembers?.(members, crowded)),
       onDelete: deletion => latest.current.onDelete?.(deletion),
       get onPresence() { return latest.current.onPresence; }, // its absence spares the subscription some gaps

@@ -1,4 +1,5 @@
 // Rooms on top of the core: subscription tokens, member lists, publishing, and the connection's ID.
+import { Answers, type Answer } from "./answers.js";
 import { failure, rethrow } from "./errors.js";
 import { fetchPage, type PageRequest, type Template } from "./history.js";
 import { connect as connectCore, type Connection, type Message, type Options, type Subscription, type SubscriptionOptions } from "./index.js";
@@ -7,6 +8,7 @@ import type { Ask, Continuing, Extension, Filling, Frame, Tell } from "./lines.j
 import { RoomToken, type GetToken } from "./room-token.js";
 import { Delivered, withHistory, withMissed } from "./views.js";
 
+export type { Answer };
 export { streamText, type SavedText, type TextOptions, type TextStream } from "./views.js";
 
 const connectWaitMs = 2000; // for subscription tokens, before the connection opens without their groups
@@ -34,6 +36,11 @@ export interface RoomOptions extends SubscriptionOptions {
    * at once, even while another handler runs. While the group is `crowded`, the list is empty.
    */
   onMembers?(members: Member[], crowded: boolean): void;
+  /**
+   * Receives the whole text of each streamed answer, after the join and whenever it has grown. It is called at once, even
+   * while another handler runs. The finished answer then reaches `onMessage` as one message with the same `id`.
+   */
+  onAnswer?(answer: Answer): void;
   /**
    * Gives `onMessage` the group's stored messages before the live messages, and the missed ones after a gap. `onGap` is
    * still called if other messages may be missing, or the history is incomplete.
@@ -85,6 +92,8 @@ interface Group {
   /** The list is whole, and no join or leave has been missed. */
   complete?: boolean;
   crowded?: boolean;
+  /** A request has asked for the text so far of the open answers, and no chunk has been missed since. */
+  hasAnswers?: boolean;
   /** Requests without WebSocket leave the group out until its token is available. */
   deferred?: boolean;
   /** A refusal or a removal has ended these subscriptions. */
@@ -92,6 +101,8 @@ interface Group {
 }
 
 const wantsList = (group: Group): boolean => [...group.subscribers].some(({ options }) => !!options.onMembers);
+
+const wantsAnswers = (group: Group): boolean => [...group.subscribers].some(({ options }) => !!options.onAnswer);
 
 /** A WebSocket's request has only the groups with a position. A group gets that from a join or from a subscriber. */
 const mayResume = (group: Group): boolean => group.token.text !== undefined || [...group.subscribers].some(({ options }) => !!options.pos);
@@ -102,6 +113,16 @@ function tell(group: Group, subscribers = [...group.subscribers]): void {
   for (const subscriber of subscribers) {
     try {
       if (group.subscribers.has(subscriber)) subscriber.options.onMembers?.(members, !!group.crowded);
+    } catch (error) {
+      rethrow(error);
+    }
+  }
+}
+
+function tellAnswer(group: Group, answer: Answer, subscribers = [...group.subscribers]): void {
+  for (const subscriber of subscribers) {
+    try {
+      if (group.subscribers.has(subscriber)) subscriber.options.onAnswer?.(answer);
     } catch (error) {
       rethrow(error);
     }
@@ -129,6 +150,10 @@ async function awaitTokens(groups: Group[]): Promise<void> {
 
 class Rooms {
   readonly groups = new Map<string, Group>();
+  readonly answers = new Answers(answer => {
+    const group = this.groups.get(answer.group);
+    if (group) tellAnswer(group, answer);
+  }, name => { this.requestAnswers(name); });
   ask!: Ask;
   reconnect!: () => void;
   tell!: Tell;
@@ -140,6 +165,7 @@ class Rooms {
   #polls = false;
   #gathering?: ReturnType<typeof setTimeout>;
   readonly #turns = new Map<string, Promise<unknown>>(); // by group: its last bind or unbind, until that is sent
+  readonly #askedAnswers = new Set<Group>(); // by the latest poll
   readonly #commands = limiter(commandsMax);
   readonly #reads = limiter(readsMax);
 
@@ -161,8 +187,20 @@ class Rooms {
       return false;
     }
     const token = group.token.text, list = wantsList(group) && !(this.#polls && group.complete);
-    return (token ? "&subscription_token=" + encodeURIComponent(`${name}@${token}`) : "") + (list ? "&members=" + encodeURIComponent(name) : "");
+    const answers = this.#polls && wantsAnswers(group) && !group.hasAnswers; // other transports get them at each join
+    if (answers) this.#askedAnswers.add(group);
+    return (token ? "&subscription_token=" + encodeURIComponent(`${name}@${token}`) : "") + (list ? "&members=" + encodeURIComponent(name) : "") +
+      (answers ? "&last_value=" + encodeURIComponent(name) : "");
   };
+
+  /** Asks the node for the text so far of a group's open answers, which comes with the last value. */
+  requestAnswers(name: string): void {
+    const group = this.groups.get(name);
+    if (!group || !wantsAnswers(group)) return;
+    group.hasAnswers = false;
+    if (this.socket) void this.membership({ type: "bind", group: name, last: true });
+    else if (this.#byRequest && !this.#polls) queueMicrotask(this.reconnect);
+  }
 
   /** Notes that the node has refused a group, and reports whether a subscriber can supply a better token. */
   readonly refuse = (name: string): boolean => {
@@ -275,7 +313,10 @@ class Rooms {
   readonly frame = (frame: Frame): void => {
     const { type, user = "", info } = frame, group = this.groups.get(frame.group ?? "");
     if (group && !type) group.ended = false; // a back end has added the user again
+    if (!type || type === "chunk") this.answers.add(frame);
     if (type === "hello") {
+      for (const asked of this.#askedAnswers) asked.hasAnswers = true;
+      this.#askedAnswers.clear();
       this.ids.unshift(`${frame.epoch}/${frame.conn}`);
       this.ids.splice(idsMax);
       this.socket = this.#byRequest ? undefined : {};
@@ -388,6 +429,8 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
     if (handlers.token && group.token.text === null) group.token.expire(); // another subscriber's no
     const binds = rooms.binds(name), subscription = core.subscribe(name, handlers);
     if (handlers.onMembers && group.complete) queueMicrotask(() => { tell(group, [subscriber]); });
+    if (handlers.onAnswer) queueMicrotask(() => { for (const answer of rooms.answers.open(name)) tellAnswer(group, answer, [subscriber]); });
+    if (handlers.onAnswer && rooms.answers.lacksText(name)) rooms.requestAnswers(name);
     // The connection may be in the group already, without this subscription's token or list.
     const lacks = handlers.token && !group.token.text || handlers.onMembers && !group.members; // eslint-disable-line @typescript-eslint/prefer-nullish-coalescing -- these are conditions
     if (lacks && rooms.socket && rooms.binds(name) === binds) void rooms.membership({ type: "bind", group: name }).then(({ code, message }) => {
@@ -395,7 +438,10 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
     });
     const close = (): void => {
       if (group.subscribers.delete(subscriber) && !group.subscribers.size) {
-        if (rooms.groups.get(name) === group) rooms.groups.delete(name);
+        if (rooms.groups.get(name) === group) {
+          rooms.groups.delete(name);
+          rooms.answers.forget(name);
+        }
         group.token.close();
       }
       subscription.close();

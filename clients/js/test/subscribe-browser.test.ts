@@ -36,7 +36,36 @@ test("subscriptions in a browser", { ...needsNode, ...needsBrowser }, async t =>
   const browser = await openBrowser();
   t.after(() => browser.close());
 
-  const [, example] = /```js\n([^]*?)```/.exec(readFileSync("../../docs/guides/streaming.md", "utf8"))!;
+  await t.test("the streaming guide's page survives a reload in the middle of an answer", async t => {
+    const [, guide] = /```js\n([^]*?)```/.exec(readFileSync("../../docs/guides/streaming.md", "utf8"))!;
+    const tab = await open(t, browser, `${guide}
+      showChat("http://${node.clients}/connect?user=eve", "chat:1", (id, text) => { document.querySelector("main").textContent = id + ": " + text; });`, () => "");
+    await node.api("POST", "send", { group: "chat:1", id: "a1", append: true, data: "Hello" });
+    await shows(tab, "a1: Hello");
+    await tab.reload();
+    await shows(tab, "a1: Hello");
+    await node.api("POST", "send", { group: "chat:1", id: "a1", done: true, data: ", world" });
+    await shows(tab, "a1: Hello, world");
+  });
+
+  // The page in the streaming guide of release 0.9.0.
+  const example = `import { streamText } from "pushfleet/rooms";
+    function showAnswer(push, id, render) {
+      const group = "answer:" + id;
+      const answer = streamText(push, group, {
+        saved: JSON.parse(sessionStorage.getItem(group)),
+        load: () => fetch("/answers/" + id).then(r => r.text()),
+        onText(text) {
+          render(text.replace("\\u0003", ""));
+          if (!text.endsWith("\\u0003")) return;
+          answer.close();
+          removeEventListener("pagehide", save);
+          sessionStorage.removeItem(group);
+        },
+      });
+      const save = () => sessionStorage.setItem(group, JSON.stringify(answer.save()));
+      addEventListener("pagehide", save);
+    }`;
 
   await t.test("a page leaves the group of each streamed answer", async t => {
     const texts = new Map<string, string>();

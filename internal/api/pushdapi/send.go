@@ -27,6 +27,12 @@ type Send struct {
 	Retain bool     `json:"retain,omitempty"` // keep it as the group's last value
 
 	Replace bool `json:"replace,omitempty"` // change the stored message with this ID
+
+	// The fields of a chunk of the streamed answer with this ID.
+	Append     bool `json:"append,omitempty"`
+	Done       bool `json:"done,omitempty"`
+	Incomplete bool `json:"incomplete,omitempty"`
+	Chunk      int  `json:"chunk,omitempty"` // its number, from 1
 }
 
 // Result counts what became of a send, per connection.

@@ -72,7 +72,7 @@ func All() []Item {
 			Secret: []string{"secrets", "webhook_url", "webhook_headers"}},
 		{Name: Allow, Help: "the only networks from which clients may connect", Form: FormList, describe: describeNetworks},
 		{Name: Deny, Help: "networks from which clients are refused", Form: FormList, describe: describeNetworks},
-		{Name: Groups, Help: "history, presence, public access and limits of groups, by pattern (TOML)", Form: FormTable, Named: true,
+		{Name: Groups, Help: "policies and limits of groups, by pattern (TOML)", Form: FormTable, Named: true,
 			Public: grouppolicy.Fields(), describe: describeGroups},
 		{Name: Settings, Help: "listeners, CORS, presence and other start settings (TOML)", Form: FormTable, describe: describeSettings},
 		{Name: ACME, Help: "domains and their issuers; see pushctl domain (TOML)", Form: FormTable, Named: true,

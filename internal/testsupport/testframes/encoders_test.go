@@ -134,6 +134,9 @@ func writeRoomFrames(t *testing.T, out *bytes.Buffer) {
 	writeNumbered(out, "deleted", wire.Frame{}, store.Deleted{Group: "news", ID: "m1", Upto: 1798000005000}.Write().Data)
 	writeNumbered(out, "deleted-without-id", wire.Frame{}, store.Deleted{User: "ann", StoreSeq: 70, Time: 1798000000000, Upto: 1798000005000}.Write().Data)
 	writeNumbered(out, "deleted-all", wire.Frame{}, store.Deleted{Group: "news", All: true, Upto: 1798000005000}.Write().Data)
+	chunk := parse(t, `{"group":"news","id":"a1","data":"more"}`)
+	chunk.Chunk = message.Chunk{IsFrame: true, Number: 2, Append: true, Done: true, Incomplete: true}
+	writeNumbered(out, "chunk", wire.Frame{}, chunk.AppendTail(nil, nil))
 	edit := store.Message{Group: true, Time: 1798000004000, Data: deletion.EditTail(tailOf(t, `{"group":"news","id":"m1","data":2}`), 1798000000000, 70)}
 	writeNumbered(out, "replaced", wire.Frame{}, edit.AppendTail(nil))
 	stored := store.Message{Seq: 1 << 52, Data: tailOf(t, `{"group":"news","id":"m1","from":"bob","data":1}`)}

@@ -63,6 +63,7 @@ type frame struct {
 	Type, Code, Reason, Group, User, ID, Data, Pos string
 	Messages                                       []frame
 	Gpos                                           *string
+	Append                                         bool
 	Ref                                            int
 	Subscribed                                     []int
 }
@@ -166,6 +167,10 @@ func (s *socket) take(f *frame, subscribed []string) {
 	switch f.Type {
 	case "":
 		s.app.Message(f.Data)
+	case "chunk":
+		if !f.Append { // the only other chunk is the last one
+			s.app.Message(f.Data)
+		}
 	case "deleted":
 		s.app.Deleted(f.User+f.Group, f.ID)
 	case "history":

@@ -22,6 +22,8 @@ type story struct {
 	groups   []string
 	accounts []*account
 
+	openAnswers []*message // the text so far of each
+
 	mu sync.Mutex
 	model
 
@@ -174,6 +176,7 @@ func (s *story) act() {
 		{1, func() { s.erase(a) }},
 		{5, s.deleteOne},
 		{5, s.editOne},
+		{5, func() { s.streamAnswer(group) }},
 		{3, func() { s.readPage(pick(s.random, []pushdapi.Page{{Group: group}, {User: a.name}})) }},
 		{2, func() { p.readHistory(group) }},
 		{1, func() { s.deleteAll(a, group) }},

@@ -153,7 +153,7 @@ func (s *story) deleteMessages(d pushdapi.Deletion, which func(*message) bool) {
 }
 
 func (s *story) deleteMessage(m *message) {
-	s.deleteMessages(pushdapi.Deletion{User: m.user, Group: m.group, ID: m.id}, func(o *message) bool { return o == m })
+	s.deleteMessages(pushdapi.Deletion{User: m.user, Group: m.group, ID: m.id}, func(o *message) bool { return o.id == m.id })
 }
 
 func (s *story) deleteOne() {

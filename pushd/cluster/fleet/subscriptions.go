@@ -79,12 +79,12 @@ func (f *Fleet) applyChanges() {
 	}
 }
 
-// updateSubscription asks for the messages of a name for as long as it has a receiver or a log.
+// updateSubscription asks for the messages of a name for as long as it has a receiver, a log or a held answer.
 func (f *Fleet) updateSubscription(name recent.Name) {
 	update := f.core.Unsubscribe
 	_, listened := f.listened.Load(name)
 	switch log := f.router.Logs.Of(name).Status(); {
-	case log.Active || listened || f.router.HasReceivers(name):
+	case log.Active || listened || f.router.HasReceivers(name) || !name.IsUser && f.router.Answers.Holds(name.Text):
 		update = f.core.Subscribe
 	case log.Exists:
 		update = f.core.Hold

@@ -12,12 +12,18 @@ func (t *Precopy) HandOver() error {
 	if _, err := t.Changes(handover.Unpaced); err != nil {
 		return err
 	}
+	err := r.Answers.HandOver(func(record []byte) error {
+		return link.Put(handover.KindRouter, handover.Encode(&handover.Router{Answer: record}))
+	})
+	if err != nil {
+		return err
+	}
 	saved := handover.Router{RetainedEvicted: r.Retained.Evicted()}
 	r.Logs.HandOver(&saved)
 	if err := link.Put(handover.KindRouter, handover.Encode(&saved)); err != nil {
 		return err
 	}
-	err := r.Rosters.HandOver(func(record handover.Enc) error {
+	err = r.Rosters.HandOver(func(record handover.Enc) error {
 		return link.Put(handover.KindRouter, handover.Encode(&handover.Router{Roster: record}))
 	})
 	if err != nil {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/config/grouppolicy"
 	"github.com/pushfleet/pushfleet/internal/config/knob"
+	"github.com/pushfleet/pushfleet/pushd/gateway/answers"
 	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
@@ -18,6 +19,7 @@ type Knobs struct {
 	ConnGroupsMax  *knob.Int // per connection
 	PresenceMax    *knob.Int // users of a group
 	Revocations    revocation.Knobs
+	Answers        answers.Knobs
 	ReplayTTL      *recent.TTL
 	ReplayMessages *knob.Int // per user
 	ReplayBytes    *knob.Int // per node
@@ -76,6 +78,7 @@ func NewKnobs(r *knob.Registry) Knobs {
 		RetainBytes: r.Bytes(knob.Spec{Name: "retain.bytes_max", Risk: knob.Low,
 			Help: "Memory limit for retained messages. A retained message is a group's last value, which is kept on every node for new subscribers. Beyond this limit, expired and cleared values are discarded first, and then the oldest values."}, 32<<20, 0, 1<<30),
 		Revocations: revocation.NewKnobs(r),
+		Answers:     answers.NewKnobs(r),
 		ReplayTTL: &recent.TTL{Duration: r.Duration(knob.Spec{Name: "replay.ttl", Risk: knob.Low,
 			Help: "How long a user's replay buffer is kept after their last connection closes. A group's messages are kept for replay for the same time. While clients wait to log in, the time grows to at most four times this value. A value of 0 turns replay off."},
 			time.Minute, 0, time.Hour)},

@@ -52,8 +52,11 @@ func (g *Groups) GroupSizes(f func(name string, members int64)) {
 	}
 }
 
-// Names calls f with every user and group that has a receiver or a log. It may repeat a name.
+// Names calls f with every user and group that has a receiver, a log or an open answer. It may repeat a name.
 func (r *Router) Names(f func(recent.Name)) {
+	for _, group := range r.Answers.Groups() {
+		f(recent.Name{Text: group})
+	}
 	var users []string
 	r.Connected(func(user string) { users = append(users, user) })
 	for _, user := range users {

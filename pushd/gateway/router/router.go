@@ -13,6 +13,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/internal/config/grouppolicy"
+	"github.com/pushfleet/pushfleet/pushd/gateway/answers"
 	"github.com/pushfleet/pushfleet/pushd/gateway/nametable"
 	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 	"github.com/pushfleet/pushfleet/pushd/gateway/retained"
@@ -70,6 +71,7 @@ type Router struct {
 	Presence    Presence
 	Rosters     *roster.Table
 	Retained    *retained.Store
+	Answers     *answers.Table
 
 	// Static after construction.
 	knobs Knobs
@@ -120,6 +122,12 @@ func New(c Config) (*Router, error) {
 		r.Revocations, _ = revocation.Open(revocation.Config{Knobs: c.Knobs.Revocations}) // fails only with a file
 	}
 	r.Retained.Deleted = r.Revocations.HidesTail
+	r.Answers = answers.New(answers.Config{Knobs: k.Answers, Deleted: r.Revocations.HidesTail, LatestDeletion: r.Revocations.Latest,
+		Changed: func(group string) {
+			if c.Known != nil {
+				c.Known(true, []byte(group), true)
+			}
+		}})
 	n := shardUsers(min(c.UsersMax, 64<<20))
 	if r.mem, err = slab.Map("router", shards*space(n)); err != nil {
 		return nil, errors.Join(err, r.Logs.Close(), groups.Close())

@@ -79,6 +79,8 @@ func (r *Router) takeSelf(record []byte, in *slab.Incoming) error {
 		return r.takeOverLog(saved.GroupLog, in)
 	case saved.Roster != nil:
 		return r.Rosters.TakeOver(saved.Roster)
+	case saved.Answer != nil:
+		return r.Answers.TakeOver(saved.Answer)
 	case saved.Retained != nil:
 		return r.Retained.TakeOver(saved.Retained)
 	}

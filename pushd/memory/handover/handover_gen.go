@@ -598,6 +598,7 @@ func (r *Router) Append(e *Enc) {
 	e.Bytes(7, r.Roster)
 	e.Bytes(8, r.Retained)
 	e.Uint(9, uint64(r.RetainedEvicted))
+	e.Bytes(13, r.Answer)
 }
 
 // Decode sets the fields that a record has, and appends to slices. Byte slices refer to the record.
@@ -620,6 +621,8 @@ func (r *Router) Decode(record []byte) (err error) {
 			r.Retained = f.Raw
 		case 9:
 			r.RetainedEvicted = uint64(f.Uint)
+		case 13:
+			r.Answer = f.Raw
 		default:
 			err = cmp.Or(err, f.Unknown())
 		}

@@ -52,6 +52,7 @@ type Router struct {
 	Roster          []byte `handover:"7"`
 	Retained        []byte `handover:"8"`
 	RetainedEvicted uint64 `handover:"9"`
+	Answer          []byte `handover:"13"`
 }
 
 // Failure is a KindFail record.

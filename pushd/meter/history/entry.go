@@ -136,8 +136,10 @@ func (e *Entry) ReadTail(tail []byte) bool {
 		e.Group, tail = cutString(tail[9:])
 	}
 	switch string(tail[:min(len(tail), 7)]) {
-	case `"data":`, `"event"`, `"from":`, `"ack_ti`, `"time":`, `"retain`, `"replac`:
+	case `"data":`, `"event"`, `"from":`, `"ack_ti`, `"time":`, `"retain`, `"incomp`, `"replac`:
 		return true
+	case `"type":`:
+		return bytes.HasPrefix(tail, []byte(`"type":"chunk"`))
 	}
 	return false
 }

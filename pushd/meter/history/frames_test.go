@@ -10,7 +10,7 @@ func TestServerFrames(t *testing.T) {
 	testframes.Each(t, func(t *testing.T, f testframes.Frame) {
 		var e Entry
 		isMessage := e.ReadTail(f.Tail())
-		if isMessage != (f.Text("type") == "") {
+		if isMessage != (f.Text("type") == "" || f.Text("type") == "chunk") {
 			t.Fatalf("read as a message: %v", isMessage)
 		}
 		got := [...]string{string(unescape(e.ID)), string(unescape(e.User)), string(unescape(e.Group))}

@@ -165,6 +165,8 @@ func (m *Set) Bind(slot uint32, c *conn.Conn, group string, origin router.Origin
 	resumes := m.positions.Logs().Assigned(slot, c, group)
 	if !resumes && !c.Protocol().Polled { // a poll joins again with each request
 		m.rooms.SendLast(slot, group, rooms.LastIfAny)
+	} else {
+		m.rooms.SendLast(slot, group, rooms.LastNever)
 	}
 	return nil
 }
@@ -280,4 +282,12 @@ func (m *Set) Leave(slot uint32, c *conn.Conn) {
 	delete(m.sids, slot)
 	m.groups.DropAll(slot, c.Groups, func(g uint32) { m.node.Router.GroupLeave(g, m.loop.Index) })
 	c.Groups = 0
+}
+
+// SlotsOf returns the loop's members of a group.
+func (m *Set) SlotsOf(group string) (slots []uint32) {
+	if index, _ := m.node.Router.GroupLookup([]byte(group)); index != 0 {
+		m.groups.Peek(index, 0, int(m.groups.Size(index)), func(slot uint32) { slots = append(slots, slot) })
+	}
+	return slots
 }

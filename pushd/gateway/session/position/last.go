@@ -27,7 +27,7 @@ func (t *Tracker) resendLast(slot uint32, c *conn.Conn) (more bool) {
 		}
 		group := r.groups[0]
 		r.groups = r.groups[1:]
-		if _, ok := t.node.Router.Retained.Get(group); !ok || !t.isMember(c, group) {
+		if _, ok := t.node.Router.Retained.Get(group); !ok && t.node.Router.Answers.Open() == 0 || !t.isMember(c, group) {
 			continue
 		}
 		t.conns.UpdateClock()

@@ -21,7 +21,9 @@ import (
 type Node struct {
 	// FromClient publishes a copy of a client's message, or refuses it with a code. It must not wait.
 	FromClient func(sender push.Handle, m *message.Message) (code string, err error)
-	Look       Look // nil if the node has no store
+	// RefreshAnswers makes the node fetch the open answers of a group, and must not wait. It may be nil.
+	RefreshAnswers func(group string)
+	Look           Look // nil if the node has no store
 }
 
 // Set is the seats of a loop's connections.
