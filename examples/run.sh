@@ -14,7 +14,7 @@ stop() {
 trap stop INT TERM EXIT
 
 head -c 32 /dev/urandom | base64 > "$dir/secret"
-bin/pushd --log-level warn --auth jwt --auth-jwt-hs256-secret-file "$dir/secret" --inbox 1 --presence-groups 'room:*' --keeper off --state-dir "$dir" --admin-socket "$dir/admin.sock" \
+bin/pushd --log-level warn --auth jwt --auth-jwt-hs256-secret-file "$dir/secret" --inbox 1 --presence-groups 'room:*' --knob 'groups.history=room:*' --keeper off --state-dir "$dir" --admin-socket "$dir/admin.sock" \
 	--cors-allow-origins 'http://127.0.0.1:8000,http://127.0.0.1:8001' &
 node=$!
 case $1 in

@@ -21,7 +21,7 @@ class Shop {
   static async start(t: TestContext, command: (api: string, clients: string, secret: string, dir: string) => [string, string[], NodeJS.ProcessEnv?]): Promise<Shop> {
     const dir = mkdtempSync(join(tmpdir(), "example-")), secret = join(dir, "secret");
     writeFileSync(secret, "a secret of the examples, long enough");
-    const start = (): Promise<Pushd> => Pushd.start(t, "--inbox", "1", "--presence-groups", "room:*", "--state-dir", dir, "--auth", "jwt", "--auth-jwt-hs256-secret-file", secret, "--auth-jwt-leeway", "0s", "--knob", "heartbeat.ws.interval=1s");
+    const start = (): Promise<Pushd> => Pushd.start(t, "--inbox", "1", "--presence-groups", "room:*", "--knob", "groups.history=room:*", "--state-dir", dir, "--auth", "jwt", "--auth-jwt-hs256-secret-file", secret, "--auth-jwt-leeway", "0s", "--knob", "heartbeat.ws.interval=1s");
     let node = await start();
     const clients = await Wire.start(t, node.clients), api = await Wire.start(t, node.private);
     const [program, args, env] = command(`http://${api.address}`, `http://${clients.address}`, secret, dir);
