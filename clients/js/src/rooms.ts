@@ -69,7 +69,7 @@ export interface HistoryQuery {
 
 export interface Room extends Subscription {
   /** Fetches the group's stored messages by a query, after a `seq`, or from the oldest. Rejects like `up`, or with `forbidden` or `no_inbox`. */
-  history(this: void, query?: HistoryQuery | number): Promise<HistoryPage>;
+  history(this: void, query?: HistoryQuery | number): Promise<HistoryPage>; // eslint-disable-line @typescript-eslint/no-invalid-void-type -- a method, so that the type of an earlier release still fits
   /**
    * Sends a message to the group's other connections, or with `echo` to all. Resolves when the node has it. Rejects
    * like `up`, or with `forbidden` or `rate`.
@@ -80,7 +80,7 @@ export interface Room extends Subscription {
 export interface RoomConnection extends Connection {
   /** Names the current connection for a message's `except`. Undefined until the first connection is open. */
   readonly id: string | undefined;
-  subscribe(this: void, group: string, options: RoomOptions): Room;
+  subscribe(this: void, group: string, options: RoomOptions): Room; // eslint-disable-line @typescript-eslint/no-invalid-void-type -- a method, so that the type of an earlier release still fits
 }
 
 /** What the subscriptions to one group share. */
