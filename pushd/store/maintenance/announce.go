@@ -16,6 +16,8 @@ const framesTogether = 256
 // Announce reads the whole shard, and stores a deleted frame for each deleted message that has none. Only such a pass
 // finds the messages of an erased author, or the names with a prefix. A sweep does the same before it deletes them.
 func (op *Operator) Announce(ctx context.Context) error {
+	op.sweeping.Lock() // or both would store the same frames
+	defer op.sweeping.Unlock()
 	info, err := op.client.LeaderInfo(ctx, streams.Messages)
 	if err != nil {
 		return err
