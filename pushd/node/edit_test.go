@@ -188,8 +188,9 @@ func TestEditsAndDeletionsInAShard(t *testing.T) {
 	}
 	publishText(t, f.gateway, pushdapi.Send{Group: "eu:room", ID: "b", Replace: true}, "B")
 	f.move("eu:")
-	storeSoon(t, f.gateway, room, "e")
 	c := read(t, f.gateway, "user=eu:ann&group=eu:room&resume=1", 0)
+	storeSoon(t, f.gateway, room, "e")
+	c.next(`"id":"e"`)
 	publishText(t, f.main, pushdapi.Send{Group: "eu:room", ID: "a", Replace: true}, "A")
 	c.next(`"replaced":true`)
 	deleteMessages(t, f.main, backend.Deletion{Group: "eu:room", ID: "c"})

@@ -36,7 +36,7 @@ for (const transport of ["socket", "stream"]) {
     await leaving.ready;
     await say("i");
     await expect(seen, "i");
-    await expect(away, "i");
+    await until("the live message", () => away.splice(0).includes("i")); // a node that lags sends "h" first
     leaving.close();
 
     await sender.send({ group: "room", id: "d", replace: true, data: "new" });
