@@ -13,6 +13,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
@@ -147,4 +148,40 @@ func TestGroupsOfAllNodesAreListed(t *testing.T) {
 	}
 	f("", 2, pushdapi.Groups{Groups: []pushdapi.GroupSize{{Group: "room:0", Connections: 1}, {Group: "room:1", Connections: 1}}, More: true})
 	f("room:1", 2, pushdapi.Groups{Groups: []pushdapi.GroupSize{{Group: "room:shared", Connections: 2}}})
+}
+
+func TestLimitsAndAnswersInAShard(t *testing.T) {
+	t.Parallel()
+	f := startSharded(t)
+	keeper := f.keepers.Client()
+	item, err := keeper.PutDocument(t.Context(), keeperapi.DocumentRequest{Document: keeperapi.Document{Item: "groups", Content: []byte("['*:room']\nmessages_max = 3")}})
+	if err == nil {
+		change := keeperapi.Assign{Knob: keeperapi.ConfigPrefix + "groups", Scope: keeperapi.Fleet, Value: item.ID}
+		_, err = keeper.Txn(t.Context(), keeperapi.TxnRequest{Txn: keeperapi.Txn{Changes: []keeperapi.Assign{change}}, Ask: keeperapi.Ask{WaitMS: keeperapi.WaitMaxMS}})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	newest := func(group string) (texts string) {
+		h, err := f.gateway.API.GroupMessagesAfter(t.Context(), group, 0)
+		for i := 0; err == nil && i < len(h.Messages); i++ {
+			_, data, _ := strings.Cut(string(h.Messages[i]), `"data":`)
+			texts += strings.Trim(data, `"}`) + " "
+		}
+		return texts
+	}
+	for _, text := range []string{"a", "b", "c"} {
+		storeSoon(t, f.gateway, pushdapi.Send{Group: "eu:room"}, text)
+	}
+	f.move("eu:")
+	first := pushdapi.Send{Group: "eu:room", ID: "answer", Class: "stored", Append: true, Data: []byte(`"an "`)}
+	sendChunk(t, f.main, first, "")
+	first.Done, first.Chunk, first.Data = true, 2, []byte(`"answer"`)
+	until(t, "the answer is stored", func() bool {
+		_, err := f.gateway.API.Send(t.Context(), first)
+		return err == nil
+	})
+	until(t, "the room has its three newest messages", func() bool {
+		return newest("eu:room") == "b c an answer "
+	})
 }

@@ -125,3 +125,50 @@ func TestACrashLosesNoConfirmedChunk(t *testing.T) {
 		return strings.Count(got, `"data"`) == 2 && strings.Contains(got, `"data":"1 2 3 4 5 6 "`) && strings.Contains(got, `"incomplete":true,"data":"1 2 3 4 5 "`)
 	})
 }
+
+func TestAFleetBackupHasPoliciesLastValuesAndAnswers(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	file := func(name, content string) string {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		return filepath.Join(dir, name)
+	}
+	backup, passphrase := filepath.Join(dir, "fleet.age"), file("passphrase", "a passphrase of some length")
+	old := newInstallation(t, 1)
+	n := old.nodes[0]
+	n.Store(`"user":"nobody"`, rand.Text(), "0")
+	n.Eventually("the item is set", func() bool {
+		return n.Command(t.Context(), bin, "--keeper", old.keeperArgs[5], "config", "set", "groups", file("groups", "[chat]\nretain = 'stored'\nmessages_max = 500"), "--wait", "1m").Run() == nil
+	})
+	n.Eventually("the store has the limit", func() bool {
+		for range 20 {
+			n.Store(`"group":"chat"`, rand.Text(), "0")
+		}
+		return strings.Count(n.Call("GET", "/v1/groups/chat/messages?n=500", ""), `"data"`) >= 120
+	})
+	n.Call("POST", "/v1/send", `{"group":"chat","retain":true,"data":"kept"}`)
+	stream := n.Command(t.Context(), bin, "--node", n.AdminSocket(), "send", "--group", "chat", "--class", "stored", "--stream")
+	stream.Stdin = strings.NewReader("piped\ntext")
+	if out, err := stream.CombinedOutput(); err != nil {
+		t.Fatalf("%v\n%s", err, out)
+	}
+	old.mustRun("backup", backup, "--passphrase-file", passphrase)
+
+	fresh := newInstallation(t, 1)
+	n = fresh.nodes[0]
+	n.Store(`"user":"nobody"`, rand.Text(), "0")
+	fresh.mustRun("restore", backup, "--passphrase-file", passphrase, "--all")
+	n.Eventually("the history is restored", func() bool {
+		got := n.Call("GET", "/v1/groups/chat/messages?n=500", "")
+		return strings.Count(got, `"data"`) > 120 && strings.Contains(got, `"piped\ntext"`)
+	})
+	if got := n.Call("GET", "/v1/groups/chat/last", ""); !strings.Contains(got, "kept") {
+		t.Errorf("the last value is %s", got)
+	}
+	n.Dial("user=ann&subscribe=chat").Until("kept")
+	if out, err := n.Ctl(bin, "group"); err != nil || !strings.Contains(out, "chat") {
+		t.Errorf("the groups are %s, %v", out, err)
+	}
+}
