@@ -84,7 +84,7 @@ groups:
           runbook: "pushctl status describes the problem and suggests the next command"
           runbook_url: "https://github.com/pushfleet/pushfleet/blob/main/docs/runbook.md#a-node-is-down-or-overloaded"
       - alert: PushfleetNodeWarning
-        expr: pushd_problem{reason=~"link_slow|flooding|backend_slow|proxied_without_auth|tokens_without_iat|budget_too_high|weak_secret|file_refused|drain_forgotten|clients_late|traffic_changed|failures_rising|publishes_refused|stream_behind|dedup_short|clients_blocked|clients_gone|origin_refused|packet_loss|logins_unconfirmed|logins_waiting|requests_invalid|client_token|client_connect|client_subscribe|client_handler|backend_late|commands_refused|webhooks_lost|token_expiring|backup_failed|backup_overdue|store_not_grown|settings_pending|log_blocked|orders_full|connects_refused|subscribes_refused|handshakes_failing|api_handshakes_failing"} > 0
+        expr: pushd_problem{reason=~"link_slow|flooding|backend_slow|proxied_without_auth|tokens_without_iat|budget_too_high|weak_secret|file_refused|drain_forgotten|clients_late|traffic_changed|failures_rising|publishes_refused|stream_behind|dedup_short|clients_blocked|clients_gone|origin_refused|packet_loss|logins_unconfirmed|logins_waiting|requests_invalid|client_token|client_connect|client_subscribe|client_handler|backend_late|commands_refused|webhooks_lost|token_expiring|backup_failed|backup_overdue|store_not_grown|settings_pending|log_blocked|orders_full|last_values_unsaved|connects_refused|subscribes_refused|handshakes_failing|api_handshakes_failing"} > 0
         for: 2m
         labels: {severity: ticket}
         annotations:

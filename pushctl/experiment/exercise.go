@@ -25,7 +25,7 @@ func knobClasses() []knobClass {
 		{knobs: "groups.open groups.public groups.history client_publish.* orders.* tokens.*", lacks: "the clients' rights"},
 		{knobs: "dispatch.* drain.* reconnect.*", lacks: "clients that choose when and where to connect"},
 		{knobs: "publish.* send.* jobs.* events.* app.NAME.up_rate_max", lacks: "the back end's own requests and webhooks"},
-		{knobs: "inbox.* retain.* presence.* dedup.*", lacks: "acknowledgements, last values, presence and a check for duplicates"},
+		{knobs: "inbox.* retain.* presence.* dedup.* answers.*", lacks: "acknowledgements, last values, presence, answers and a check for duplicates"},
 		{knobs: "link.* check.*", lacks: "other nodes"},
 		{knobs: "admin.* recorder.* tap.*", lacks: "operators and their tools"},
 	}
