@@ -9,7 +9,7 @@ const common = { entryPoints: names.map(name => `src/${name}.ts`), bundle: true,
 buildSync({ ...common, format: "esm", target: "es2022", external: ["react", "./index.js", "./rooms.js"] });
 // Jest and React Native load this build. Their parsers may not know private methods.
 buildSync({ ...common, format: "cjs", target: "es2019", external: ["react"], outExtension: { ".js": ".cjs" } });
-for (const name of [...names, "api", "views", "answers", "publish-answer"]) writeFileSync(`dist/${name}.d.cts`, readFileSync(`dist/${name}.d.ts`, "utf8").replace(/(from "\.\/[\w-]+)\.js"/g, '$1.cjs"'));
+for (const name of [...names, "api", "views", "history", "lines", "publish-answer"]) writeFileSync(`dist/${name}.d.cts`, readFileSync(`dist/${name}.d.ts`, "utf8").replace(/(from "\.\/[\w-]+)\.js"/g, '$1.cjs"'));
 
 // Fields that only the client's own classes use. No frame or option may have one of these names.
 const internal = [

@@ -1,24 +1,8 @@
 // Joins the chunks of streamed answers.
+import type { Answer } from "./api.js";
 import type { Frame } from "./lines.js";
 
 const most = 256; // answers that a connection remembers, open or ended
-
-/** A streamed answer, as far as it has come. */
-export interface Answer {
-  /** Also that of the message which the finished answer becomes. */
-  id: string;
-  group: string;
-  /** The whole text so far. */
-  text: string;
-  /** This is the last call for the answer. */
-  done: boolean;
-  /** The back end has abandoned or cancelled the answer. */
-  incomplete?: boolean;
-  /** The back end has deleted the answer, so its text is empty. No message follows. */
-  deleted?: boolean;
-  event?: string;
-  from?: string;
-}
 
 interface ChunkFrame extends Frame, Partial<Pick<Answer, "done" | "incomplete" | "deleted" | "event" | "from">> { chunk?: number }
 

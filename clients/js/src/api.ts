@@ -56,6 +56,23 @@ export interface Deletion {
   upto: number;
 }
 
+/** A streamed answer, as far as it has come. */
+export interface Answer {
+  /** Also that of the message which the finished answer becomes. */
+  id: string;
+  group: string;
+  /** The whole text so far. */
+  text: string;
+  /** This is the last call for the answer. */
+  done: boolean;
+  /** The back end has abandoned or cancelled the answer. */
+  incomplete?: boolean;
+  /** The back end has deleted the answer, so its text is empty. No message follows. */
+  deleted?: boolean;
+  event?: string;
+  from?: string;
+}
+
 /** Messages are missing: fetch anew what they would have told. */
 export interface Gap {
   /**

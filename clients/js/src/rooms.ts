@@ -1,5 +1,6 @@
 // Rooms on top of the core: subscription tokens, member lists, publishing, and the connection's ID.
-import { Answers, type Answer } from "./answers.js";
+import { Answers } from "./answers.js";
+import type { Answer } from "./api.js";
 import { failure, rethrow } from "./errors.js";
 import { fetchPage, type PageRequest, type Template } from "./history.js";
 import { connect as connectCore, type Connection, type Message, type Options, type Subscription, type SubscriptionOptions } from "./index.js";

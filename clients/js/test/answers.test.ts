@@ -2,7 +2,8 @@
 import assert from "node:assert/strict";
 import { test } from "node:test";
 import { WebSocket } from "ws";
-import { Answers, type Answer } from "../src/answers.js";
+import { Answers } from "../src/answers.js";
+import type { Answer } from "../src/api.js";
 import { serverApi } from "../src/backend.js";
 import type { SocketClass } from "../src/index.js";
 import { publisher } from "../src/publish.js";
