@@ -20,6 +20,8 @@ func RunSeeds(t *testing.T, pattern string, seeds uint64) {
 		running.Go(func() {
 			cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.cpu=1", "-test.run="+pattern,
 				fmt.Sprint("-sim.first=", i*share), fmt.Sprint("-sim.seeds=", share), fmt.Sprint("-sim.clientseeds=", share), "-test.v")
+			// A sync.Pool keeps the nodes of a finished seed alive for one more collection. Without a limit, the collector
+			// takes them for live memory, and its goal grows with every cycle.
 			cmd.Env = append(os.Environ(), "GOGC=300", "GOMEMLIMIT=512MiB")
 			out, err := cmd.CombinedOutput()
 			t.Logf("%d seeds from %d:\n%s", share, i*share, out)
