@@ -8,10 +8,6 @@ import (
 // A client can resume a group without a position there, for example after a page was reloaded. It needs no gap only if
 // the group has had no message since the positions of its user began.
 
-// birthSlack lets a group's first log count as older than the user's log that the same login has opened. An earlier
-// log of the group would still exist if a client had been in it so recently. A client that resumes calls Doubt.
-const birthSlack = time.Second
-
 // advance returns the time in µs since 1970, or more if last has reached that, and stores the result in last.
 func advance(last *atomic.Int64) int64 {
 	for {
@@ -42,8 +38,8 @@ func (l locked) begin(afterLoss bool) {
 		l.mark(isUnseen, !afterLoss && l.set.inFleet.Load())
 	case afterLoss:
 		l.changed = l.set.changeAt(0)
-	case l.set.inFleet.Load():
-		l.changed = time.Now().Add(-birthSlack).UnixMicro()
+	case l.set.inFleet.Load(): // earlier messages have passed this node by
+		l.changed = time.Now().UnixMicro()
 	default:
 		l.changed = l.set.unlogged.Load()
 	}
