@@ -6,11 +6,8 @@ import (
 	"context"
 	"maps"
 	"slices"
-	"strings"
 	"sync"
 	"time"
-
-	"github.com/nats-io/nats.go"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/pushd/store/engine"
@@ -38,34 +35,35 @@ type Asker struct {
 
 	mu    sync.Mutex
 	e     *engine.Transport // nil while there is nobody to ask
-	conns map[string]conn
+	conns map[string]*conn
 }
 
-type conn struct {
-	*nats.Conn
-	to   keeperapi.Peer
-	tag  uint16
-	idle chan inbox
+// request is a question of another node.
+type request struct {
+	question string
+	respond  func(answer []byte) error
 }
 
 // New returns the asker of a node. answer is what the node says by itself; nil is
 // nothing.
 func New(node string, answer func(ctx context.Context, question string) []byte) *Asker {
-	return &Asker{node: node, answer: answer, conns: map[string]conn{}}
+	return &Asker{node: node, answer: answer, conns: map[string]*conn{}}
 }
-
-func subject(node string) string { return "push.q." + strings.ReplaceAll(node, ".", "%2E") }
 
 // Join asks and answers through an engine until end is called.
 func (a *Asker) Join(e *engine.Transport) (end func(), err error) {
-	local, err := e.Local()
+	requests := make(chan request, waitingMax)
+	take := func(r request) {
+		select {
+		case requests <- r:
+		default:
+		}
+	}
+	endNATS, err := subscribe(e, a.node, take)
 	if err != nil {
 		return nil, err
 	}
-	questions := make(chan *nats.Msg, waitingMax)
-	if _, err := local.ChanSubscribe(subject(a.node), questions); err != nil {
-		return nil, err
-	}
+	endDirect := e.Serve(engine.ProtocolAsk, func(c *engine.Conn) { readQuestions(c, take) })
 	ctx, cancel := context.WithCancel(context.Background())
 	var workers sync.WaitGroup
 	for range answersMax {
@@ -74,10 +72,8 @@ func (a *Asker) Join(e *engine.Transport) (end func(), err error) {
 				select {
 				case <-ctx.Done():
 					return
-				case m := <-questions:
-					if !foreign(m, e.Tag()) {
-						a.reply(ctx, local, m)
-					}
+				case r := <-requests:
+					a.reply(ctx, r)
 				}
 			}
 		})
@@ -87,19 +83,20 @@ func (a *Asker) Join(e *engine.Transport) (end func(), err error) {
 	a.mu.Unlock()
 	return func() {
 		a.mu.Lock()
-		a.e, a.conns = nil, map[string]conn{} // the engine closes them
+		a.e, a.conns = nil, map[string]*conn{} // the engine closes them
 		a.mu.Unlock()
 		cancel()
+		endDirect()
 		workers.Wait()
-		local.Close()
+		endNATS()
 	}, nil
 }
 
-func (a *Asker) reply(ctx context.Context, c *nats.Conn, m *nats.Msg) {
+func (a *Asker) reply(ctx context.Context, r request) {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	if text := a.answer(ctx, string(m.Data)); text != nil && len(text) <= sizeMax {
-		_ = respond(c, m, text) // the asking node reports this one as silent
+	if text := a.answer(ctx, r.question); text != nil && len(text) <= sizeMax {
+		_ = r.respond(text) // the asking node reports this one as silent
 	}
 }
 
@@ -114,10 +111,10 @@ func (a *Asker) Ask(ctx context.Context, question string) (answers map[string][]
 	var all sync.WaitGroup
 	for name, c := range conns {
 		all.Go(func() {
-			text, err := c.ask(ctx, question)
+			text := c.ask(ctx, question)
 			mu.Lock()
 			defer mu.Unlock()
-			if err != nil {
+			if text == nil {
 				silent = append(silent, name)
 				return
 			}
@@ -134,8 +131,7 @@ func (a *Asker) AskOne(ctx context.Context, node, question string) []byte {
 	conns, _ := a.await(ctx)
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	text, _ := conns[node].ask(ctx, question)
-	return text
+	return conns[node].ask(ctx, question)
 }
 
 // Await waits for at most two seconds until this node can send questions to all expected nodes. It returns the
@@ -145,7 +141,7 @@ func (a *Asker) Await(ctx context.Context) (missing []string) {
 	return missing
 }
 
-func (a *Asker) await(ctx context.Context) (conns map[string]conn, missing []string) {
+func (a *Asker) await(ctx context.Context) (conns map[string]*conn, missing []string) {
 	if a.Expected == nil {
 		return a.others(), nil
 	}
@@ -164,7 +160,7 @@ func (a *Asker) await(ctx context.Context) (conns map[string]conn, missing []str
 }
 
 // others are connections to all of them; nil is one that cannot be.
-func (a *Asker) others() map[string]conn {
+func (a *Asker) others() map[string]*conn {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.e == nil {
@@ -179,20 +175,13 @@ func (a *Asker) others() map[string]conn {
 }
 
 // dial returns the connection to a peer, and opens it if necessary. The caller holds mu.
-func (a *Asker) dial(p keeperapi.Peer) conn {
-	c, known := a.conns[p.ID]
-	if !known || c.to != p {
-		dialled, err := a.e.Dial(p)
-		if err != nil { // it is closing
-			dialled = nil
-		}
-		if c.Conn != nil {
-			c.Close()
-		}
-		c = conn{Conn: dialled, to: p, idle: make(chan inbox, idleMax)}
+func (a *Asker) dial(p keeperapi.Peer) *conn {
+	c := a.conns[p.ID]
+	if c == nil || c.to.Address != p.Address || c.to.Epoch != p.Epoch { // a new process need not wait for the next attempt
+		c.close()
+		c = dial(a.e, p)
+		a.conns[p.ID] = c
 	}
-	c.tag = a.e.Tag()
-	a.conns[p.ID] = c
 	return c
 }
 
@@ -204,30 +193,6 @@ func (a *Asker) closeDeparted(peers []keeperapi.Peer) {
 	}
 	for name, c := range departed {
 		delete(a.conns, name)
-		if c.Conn != nil {
-			c.Close()
-		}
+		c.close()
 	}
-}
-
-func (c conn) ask(ctx context.Context, question string) ([]byte, error) {
-	if c.Conn == nil {
-		return nil, nats.ErrConnectionClosed
-	}
-	if c.IsConnected() {
-		return c.request(ctx, question)
-	}
-	changed := c.StatusChanged(nats.CONNECTED, nats.CLOSED)
-	defer c.RemoveStatusListener(changed)
-	for !c.IsConnected() {
-		select {
-		case <-changed:
-			if c.IsClosed() {
-				return nil, nats.ErrConnectionClosed
-			}
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-	}
-	return c.request(ctx, question)
 }

@@ -10,15 +10,14 @@ import (
 func (a *Asker) AskPeer(ctx context.Context, p keeperapi.Peer, question string) []byte {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	text, _ := a.connTo(p).ask(ctx, question)
-	return text
+	return a.connTo(p).ask(ctx, question)
 }
 
-func (a *Asker) connTo(p keeperapi.Peer) conn {
+func (a *Asker) connTo(p keeperapi.Peer) *conn {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.e == nil {
-		return conn{}
+		return nil
 	}
 	peers, _ := a.e.Peers()
 	a.closeDeparted(peers)

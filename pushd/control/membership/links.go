@@ -5,8 +5,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/nats-io/nats.go"
@@ -42,19 +40,17 @@ func (m *Member) StopExpecting(ctx context.Context) {
 func (m *Member) join(e *engine.Engine) (end func(context.Context)) {
 	m.joining.Lock()
 	defer m.joining.Unlock()
-	c, err := e.Local()
-	if err == nil {
-		var frames link.Receiver
-		_, err = c.Subscribe(subjectOf(m.c.Node.NodeName), func(msg *nats.Msg) {
-			if frame := frames.Take(msg.Reply, msg.Data, e.Tag()); frame != nil {
-				m.c.Fleet.Receive(msg.Reply, frame)
-			}
-		})
-	}
+	var frames link.Receiver
+	endNATS, err := e.Subscribe(subjectOf(m.c.Node.NodeName), func(_ *nats.Conn, msg *nats.Msg) {
+		if frame := frames.Take(msg.Reply, msg.Data, e.Tag()); frame != nil {
+			m.c.Fleet.Receive(msg.Reply, frame)
+		}
+	})
 	if err != nil {
 		m.c.Log.Error("cannot accept messages from other nodes", "err", err)
 		return func(context.Context) {}
 	}
+	endDirect := e.Serve(engine.ProtocolLink, m.readFrames)
 	endMeeting := startTasks(func(ctx context.Context) {
 		for {
 			peers, changed := e.Peers()
@@ -73,7 +69,20 @@ func (m *Member) join(e *engine.Engine) (end func(context.Context)) {
 		} else if !m.supervisor.reopening {
 			_ = m.c.Fleet.SetPeers(ctx, nil) // there is nothing to dial
 		}
-		c.Close()
+		endDirect()
+		endNATS()
+	}
+}
+
+// readFrames returns when the connection has ended.
+func (m *Member) readFrames(c *engine.Conn) {
+	from := subjectOf(c.From)
+	for {
+		frame, err := c.Receive()
+		if err != nil {
+			return
+		}
+		m.c.Fleet.Receive(from, frame)
 	}
 }
 
@@ -130,63 +139,16 @@ func (m *Member) met(storeKnown bool) bool {
 func (m *Member) meet(ctx context.Context, peers []keeperapi.Peer) {
 	var all []fleet.Peer
 	for _, p := range m.reachable(peers) {
-		to, from := subjectOf(p.ID), subjectOf(m.c.Node.NodeName)
-		all = append(all, fleet.Peer{Node: p.ID, Epoch: p.Epoch, Region: p.Region, Name: to, At: p.Address, Dial: func() (func([]byte) error, func(), error) {
-			w := &peerConn{engine: &m.supervisor.open, to: p}
-			if _, err := w.conn(); err != nil && err != link.ErrNoTransport {
+		all = append(all, fleet.Peer{Node: p.ID, Epoch: p.Epoch, Region: p.Region, Name: subjectOf(p.ID), At: p.Address, Dial: func() (func([]byte) error, func(), error) {
+			c := &carrier{engine: &m.supervisor.open, to: p, subject: subjectOf(p.ID), sender: subjectOf(m.c.Node.NodeName)}
+			if _, _, err := c.way(); err != nil && err != link.ErrNoTransport {
 				return nil, nil, err
 			}
-			var c *nats.Conn
-			frames := link.Sender{Send: func(message []byte) error { return c.PublishRequest(to, from, message) }}
-			return func(frame []byte) (err error) {
-				if c, err = w.conn(); err != nil {
-					return err
-				}
-				return frames.Put(frame, w.from.Tag(), int(c.MaxPayload()))
-			}, w.end, nil
+			return c.send, c.end, nil
 		}})
 	}
 	if err := m.c.Fleet.SetPeers(ctx, all); err != nil {
 		m.c.Log.Error("cannot update the list of peers; some nodes will not get messages from this node", "err", err)
-	}
-}
-
-// peerConn is the connection to another node. It is dialed on first use, and again when the engine has reopened.
-type peerConn struct {
-	engine *atomic.Pointer[engine.Engine]
-	to     keeperapi.Peer
-
-	mu    sync.Mutex
-	c     *nats.Conn
-	from  *engine.Engine // of c
-	ended bool
-}
-
-func (w *peerConn) conn() (*nats.Conn, error) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	e := w.engine.Load()
-	if w.c != nil && (e == nil || e == w.from) {
-		return w.c, nil
-	}
-	if e == nil || w.ended {
-		return nil, link.ErrNoTransport
-	}
-	if w.c != nil {
-		w.c.Close()
-	}
-	var err error
-	w.from = e
-	w.c, err = e.Dial(w.to)
-	return w.c, err
-}
-
-func (w *peerConn) end() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.ended = true
-	if w.c != nil {
-		w.c.Close()
 	}
 }
 

@@ -33,17 +33,24 @@ const (
 	idlePingEvery = 2 * time.Minute
 )
 
+func (t *Transport) handshakeTime() time.Duration {
+	peers, _ := t.Peers()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return min(dialMax+time.Duration(max(len(peers), len(t.conns)))*handshakeEach, handshakeMax)
+}
+
 func (t *Transport) connect(url string, more ...nats.Option) (*nats.Conn, error) {
+	timeout := t.handshakeTime()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.closed {
 		return nil, errClosed
 	}
 	d := newDialer()
-	peers, _ := t.Peers()
 	o := []nats.Option{
 		nats.Name(t.node), nats.PingInterval(pingEvery), nats.MaxPingsOutstanding(pingsOut), nats.FlusherTimeout(writeMax),
-		nats.Timeout(min(dialMax+time.Duration(max(len(peers), len(t.conns)))*handshakeEach, handshakeMax)),
+		nats.Timeout(timeout),
 		nats.MaxReconnects(-1), nats.CustomReconnectDelay(d.delay), nats.RetryOnFailedConnect(true), nats.ReconnectBufSize(-1),
 		nats.IgnoreAuthErrorAbort(), // without it, a password that is refused twice closes the connection for good
 		nats.NoCallbacksAfterClientClose(), nats.ErrorHandler(t.complain), nats.ReconnectErrHandler(t.unreached(url)),

@@ -1,8 +1,9 @@
 // Package engine runs the NATS server inside a node, or connects to an external one. No other package knows which.
-// Other nodes connect as ordinary clients, so a node that stops reading delays only its own connection.
+// It also has the node's port for other nodes, and the direct connections between them (port.go, line.go).
 package engine
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -107,14 +108,15 @@ var ErrPortTaken = errors.New("a port is already in use")
 
 var errClosed = errors.New("the NATS engine is shut down")
 
-// Open starts the server, unless there is a URL, and returns when it accepts connections.
+// Open returns when the engine accepts connections.
 func Open(cfg Config) (*Engine, error) { return OpenContext(context.Background(), cfg) }
 
 // OpenContext is Open, but gives up when ctx is done. ctx does not affect the open engine.
 func OpenContext(ctx context.Context, cfg Config) (*Engine, error) {
 	open, end := context.WithCancel(context.Background())
 	e := &Engine{earlierDamage: cfg.DamageCount, end: end,
-		Transport: &Transport{node: cfg.Node, url: cfg.URL, listen: cfg.Listen, shard: cfg.Shard, login: cfg.Login, log: cfg.Log}}
+		Transport: &Transport{node: cfg.Node, url: cfg.URL, shard: cfg.Shard, login: cfg.Login, log: cfg.Log, open: open}}
+	e.port.services, e.onDemand.waiting = map[Protocol]*service{}, map[*subscription]bool{}
 	f := filesOf(cfg)
 	if f.replicated() {
 		e.ownCopies = copies
@@ -124,7 +126,7 @@ func OpenContext(ctx context.Context, cfg Config) (*Engine, error) {
 	e.SetPeers(cfg.Peers)
 	e.held.Store(brings(cfg.Peers))
 	if len(cfg.Secret) > 0 {
-		e.keys = &identity{inbound: map[net.Conn]string{}}
+		e.keys = &identity{sockets: map[net.Conn]string{}}
 		if _, err := e.keys.set(append([]string{string(cfg.Secret)}, cfg.Accepted...)); err != nil {
 			return nil, err
 		}
@@ -140,15 +142,23 @@ func OpenContext(ctx context.Context, cfg Config) (*Engine, error) {
 		e.Integrity = &Integrity{files: f, server: e.embedded, transport: e.Transport, ended: lifetime{open}, reopen: e.Replica.reopen}
 		e.Replica.damage = e.Integrity.Damage
 	}
-	err := cfg.Store.interruptible(ctx, func() error {
-		err := e.serve(ctx)
-		if err == nil && ctx.Err() != nil {
-			e.shutDown()
-			err = ctx.Err()
-		}
+	return e, cfg.Store.interruptible(ctx, func() error { return e.start(ctx, cfg.Listen) })
+}
+
+// start opens the port last, so that other nodes turn to another replica while the store opens.
+func (e *Engine) start(ctx context.Context, listen string) (err error) {
+	if e.Replica == nil {
+		e.onDemand.start = func() error { return e.serve(e.open) }
+	} else if err := e.serve(ctx); err != nil {
 		return err
-	})
-	return e, err
+	}
+	if listen != "" {
+		err = e.listen(listen)
+	}
+	if err = cmp.Or(err, ctx.Err()); err != nil {
+		e.shutDown()
+	}
+	return err
 }
 
 // SetPeers sets the other nodes. Only the nodes that hold the fleet's store may have an Inbox.
@@ -179,13 +189,16 @@ func (e *Engine) shutDown() {
 		e.end()
 		e.tasks.Wait()
 	})
-	if e.server == nil {
+	e.port.close()
+	e.onDemand.await()
+	s := e.server.Load()
+	if s == nil {
 		return
 	}
 	if e.Integrity != nil {
 		e.Integrity.saveCheckpoint()
 		defer e.Integrity.recordStop()
 	}
-	e.server.Shutdown()
-	e.server.WaitForShutdown()
+	s.Shutdown()
+	s.WaitForShutdown()
 }

@@ -29,7 +29,7 @@ func (e *Engine) Routes() (all []string) {
 // LeaderSnapshot returns the time of the last snapshot of the cluster's metadata, if this node leads the cluster.
 func (e *Engine) LeaderSnapshot() time.Time {
 	info, err := e.embedded.report(nil)
-	if err != nil || !e.server.JetStreamIsLeader() {
+	if err != nil || !e.server.Load().JetStreamIsLeader() {
 		return time.Time{}
 	}
 	return info.Meta.Snapshot.LastTime
@@ -50,3 +50,6 @@ func (e *Engine) StuckInReplacement() bool { return e.Replica.StuckInReplacement
 
 // Migrate runs the migrations of a closed store.
 func Migrate(s *Store) error { return s.migrate() }
+
+// HasServer reports whether the embedded server has been started.
+func (e *Engine) HasServer() bool { return e.server.Load() != nil }

@@ -19,11 +19,12 @@ type Figures struct {
 func (e *Engine) Figures() Figures {
 	peers, _ := e.Peers()
 	f := Figures{Peers: len(peers), Address: e.Addr()}
-	if e.server == nil {
+	s := e.server.Load()
+	if s == nil {
 		return f
 	}
-	f.Conns, f.Slow = e.server.NumClients(), e.server.NumSlowConsumers()
-	if z, err := e.server.Connz(&server.ConnzOptions{}); err == nil {
+	f.Conns, f.Slow = s.NumClients(), s.NumSlowConsumers()
+	if z, err := s.Connz(&server.ConnzOptions{}); err == nil {
 		for _, c := range z.Conns {
 			f.Pending += int64(c.Pending)
 		}

@@ -35,8 +35,8 @@ type identity struct {
 	signed   *tls.Certificate    // own, signed by the fleet key
 	accepted map[string]bool     // public fleet keys
 	signers  map[string]string   // for each public key that was presented, the last fleet key that has signed it
-	inbound  map[net.Conn]string // the key that each accepted connection has presented; some are closed
-	pruneAt  int                 // size of inbound at which closed connections are dropped
+	sockets  map[net.Conn]string // the key that each accepted or direct connection has presented; some are closed
+	pruneAt  int                 // size of sockets at which closed connections are dropped
 }
 
 func deriveKey(secret string) (ed25519.PrivateKey, error) {
@@ -114,8 +114,8 @@ func presentedKey(s tls.ConnectionState) string {
 
 var errStranger = errors.New("the peer is not a node of this fleet: it has a different fleet secret")
 
-// verify checks the certificate of the other side. inbound is the connection if the other side has dialled.
-func (i *identity) verify(s tls.ConnectionState, inbound net.Conn) error {
+// verify checks the certificate of the other side. socket is nil if the library for NATS has dialled.
+func (i *identity) verify(s tls.ConnectionState, socket net.Conn) error {
 	key := presentedKey(s)
 	if key == "" {
 		return errStranger
@@ -126,11 +126,11 @@ func (i *identity) verify(s tls.ConnectionState, inbound net.Conn) error {
 		if c := s.PeerCertificates[0]; !ed25519.Verify([]byte(signer), c.RawTBSCertificate, c.Signature) {
 			continue
 		}
-		if len(i.inbound) >= i.pruneAt {
+		if len(i.sockets) >= i.pruneAt {
 			i.prune()
 		}
-		if i.signers[key] = signer; inbound != nil {
-			i.inbound[inbound] = key
+		if i.signers[key] = signer; socket != nil {
+			i.sockets[socket] = key
 		}
 		return nil
 	}
@@ -139,12 +139,12 @@ func (i *identity) verify(s tls.ConnectionState, inbound net.Conn) error {
 
 // prune forgets closed connections, and the keys of nodes without a connection. It needs the lock.
 func (i *identity) prune() {
-	maps.DeleteFunc(i.inbound, func(c net.Conn, _ string) bool { return isClosed(c) })
+	maps.DeleteFunc(i.sockets, func(c net.Conn, _ string) bool { return isClosed(c) })
 	inUse := map[string]string{}
-	for _, key := range i.inbound {
+	for _, key := range i.sockets {
 		inUse[key] = i.signers[key]
 	}
-	i.signers, i.pruneAt = inUse, 2*len(i.inbound)+16
+	i.signers, i.pruneAt = inUse, 2*len(i.sockets)+16
 }
 
 // stale reports whether a connection with this key must be authenticated again. It needs the lock.
@@ -169,8 +169,8 @@ func (i *identity) presented() *tls.Certificate {
 	return i.signed
 }
 
-// tls is for both sides.
-func (i *identity) tls() *tls.Config {
+// tls is for both sides. The accepting side agrees to the protocols.
+func (i *identity) tls(protocols ...string) *tls.Config {
 	return &tls.Config{
 		MinVersion:           tls.VersionTLS13,
 		InsecureSkipVerify:   true, // the key is checked, not a name or an authority
@@ -179,11 +179,19 @@ func (i *identity) tls() *tls.Config {
 		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			return &tls.Config{
 				MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*i.presented()},
-				ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true,
+				ClientAuth: tls.RequireAnyClientCert, SessionTicketsDisabled: true, NextProtos: protocols,
 				VerifyConnection: func(s tls.ConnectionState) error { return i.verify(s, hello.Conn) },
 			}, nil
 		},
 	}
+}
+
+// dialing is for the side that dials a direct connection.
+func (i *identity) dialing(socket net.Conn, protocol Protocol) *tls.Config {
+	c := i.tls()
+	c.NextProtos, c.DynamicRecordSizingDisabled = []string{string(protocol)}, true
+	c.VerifyConnection = func(s tls.ConnectionState) error { return i.verify(s, socket) }
+	return c
 }
 
 func (i *identity) client() []nats.Option {
@@ -202,7 +210,7 @@ func (t *Transport) Key() string {
 // Connections that were authenticated with any other secret are closed, unless they have the Key of
 // one of the members. It does nothing on an engine that was opened without a secret.
 func (e *Engine) SetSecrets(secret string, accepted []string, members []keeperapi.Peer) error {
-	if e.keys == nil || e.server == nil {
+	if e.keys == nil || e.url != "" {
 		return nil
 	}
 	retired, err := e.keys.set(append([]string{secret}, accepted...))
@@ -215,17 +223,19 @@ func (e *Engine) SetSecrets(secret string, accepted []string, members []keeperap
 			keys[p.Key], replicas[p.Copies] = true, true
 		}
 	}
-	e.closeStale(keys)
+	if e.closeStale(keys); e.Replica == nil {
+		return nil
+	}
 	return e.embedded.redialRoutes(replicas)
 }
 
 func (t *Transport) closeStale(members map[string]bool) {
 	i := t.keys
 	i.mu.Lock()
-	for c, key := range i.inbound {
+	for c, key := range i.sockets {
 		if i.stale(key, members) {
 			c.Close()
-			delete(i.inbound, c)
+			delete(i.sockets, c)
 		}
 	}
 	i.mu.Unlock()

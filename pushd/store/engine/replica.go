@@ -92,6 +92,8 @@ func (r *Replica) configure(o *server.Options) (err error) {
 	if err != nil {
 		return err
 	}
+	// The server dials its routes only once it listens for clients. Nothing uses this port, which needs the fleet's secret too.
+	o.DontListen, o.Host, o.Port = false, "127.0.0.1", server.RANDOM_PORT
 	o.Cluster = server.ClusterOpts{Name: clusterName(r.transport.shard), Host: cmp.Or(host, "0.0.0.0"), Port: n, Advertise: s.Copies, TLSConfig: r.transport.keys.tls(), TLSTimeout: dialMax.Seconds(),
 		NoAdvertise: true, PingInterval: pingEvery * pingsOut, MaxPingsOut: pingsOut}
 	r.server.login = newSystemLogin(r.server)

@@ -5,8 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -39,8 +37,9 @@ type natsServer struct {
 
 func (e *Engine) serve(ctx context.Context) error {
 	store := e.embedded.store
-	o, err := e.serverOptions()
-	if err == nil && store != nil {
+	o := e.serverOptions()
+	var err error
+	if store != nil {
 		o.StoreDir, err = e.Integrity.checkClosed(ctx)
 	}
 	if err == nil && store != nil {
@@ -76,7 +75,7 @@ func (e *Engine) serve(ctx context.Context) error {
 		err = e.embedded.explainStart(err, o.StoreDir)
 	case ok := <-ready:
 		if ok {
-			e.server = s
+			e.server.Store(s)
 			e.embedded.Server = s
 			e.embedded.running = o.Clone() // which the server does not share
 			if store != nil {
@@ -104,26 +103,16 @@ func awaitReady(ctx context.Context, s *server.Server) bool {
 	return false
 }
 
-func (t *Transport) serverOptions() (*server.Options, error) {
+// serverOptions are for a server that gets its clients from the port, which has checked their certificates.
+func (t *Transport) serverOptions() *server.Options {
 	o := &server.Options{
-		ServerName: t.node, DontListen: t.listen == "", NoSigs: true, MaxPayload: payloadMax,
+		ServerName: t.node, DontListen: true, NoSigs: true, MaxPayload: payloadMax,
 		PingInterval: idlePingEvery, MaxPingsOut: pingsOut, DisableJetStreamBanner: true,
 	}
-	if !o.DontListen {
-		if t.keys == nil {
-			return nil, errors.New("the embedded NATS server needs the fleet secret to accept connections")
-		}
-		host, port, err := net.SplitHostPort(t.listen)
-		if err != nil {
-			return nil, err
-		}
-		o.Host, o.Port = host, server.RANDOM_PORT
-		if n, err := strconv.Atoi(port); err == nil && n > 0 {
-			o.Port = n
-		}
-		o.TLSConfig, o.TLSHandshakeFirst, o.TLSTimeout = t.keys.tls(), true, handshakeMax.Seconds()
+	if t.keys != nil { // these clients insist that the server offers TLS
+		o.TLSConfig, o.TLSTimeout = t.keys.tls(), handshakeMax.Seconds()
 	}
-	return o, nil
+	return o
 }
 
 // logger writes what the server says into the log of the node, a step lower: it calls

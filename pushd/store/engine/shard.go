@@ -47,7 +47,7 @@ func (s otherShard) Peers() ([]keeperapi.Peer, <-chan struct{}) {
 func (s otherShard) Store() (*nats.Conn, error) {
 	peers, _ := s.Peers()
 	urls := storeURLs(peers)
-	if len(urls) == 0 || s.server == nil || s.Held() {
+	if len(urls) == 0 || s.url != "" || s.Held() {
 		return nil, ErrNoStore
 	}
 	return s.dial(strings.Join(urls, ","))

@@ -2,6 +2,7 @@ package engine
 
 import (
 	"cmp"
+	"context"
 	"crypto/sha256"
 	"encoding/binary"
 	"errors"
@@ -20,13 +21,16 @@ import (
 
 // Transport connects a node to the other nodes and to the store. Its methods may be called from any goroutine.
 type Transport struct {
-	node, url, listen, shard string // see Config
-	login                    Login
-	log                      *slog.Logger
-	ownCopies                int            // of the store that this node provides: 1, 3, or 0 without one
-	server                   *server.Server // nil with a URL
-	keys                     *identity      // nil without a secret
-	probe                    *nats.Conn     // to the external NATS; see External
+	node, url, shard string          // see Config
+	open             context.Context // is done when the engine begins to close
+	login            Login
+	log              *slog.Logger
+	ownCopies        int                           // of the store that this node provides: 1, 3, or 0 without one
+	server           atomic.Pointer[server.Server] // nil with a URL; see onDemand
+	onDemand         onDemand
+	port             port
+	keys             *identity  // nil without a secret
+	probe            *nats.Conn // to the external NATS; see External
 
 	peers       signal.Signal[*[]keeperapi.Peer]
 	held        atomic.Bool           // see HoldStore
@@ -50,14 +54,6 @@ func (t *Transport) SetFleet(secret string) {
 // may have the same names. It prevents accidents, not attacks. It is 0 until SetFleet is called.
 func (t *Transport) Tag() uint16 { return uint16(t.tag.Load()) }
 
-// Addr is where the server listens, with its real port; "" if it does not listen.
-func (t *Transport) Addr() string {
-	if t.server == nil || t.listen == "" {
-		return ""
-	}
-	return t.server.Addr().String()
-}
-
 // Peers are the other nodes, and a channel that is closed when they change.
 func (t *Transport) Peers() ([]keeperapi.Peer, <-chan struct{}) {
 	peers, changed := t.peers.Get()
@@ -67,19 +63,26 @@ func (t *Transport) Peers() ([]keeperapi.Peer, <-chan struct{}) {
 	return *peers, changed
 }
 
-// Local returns a new connection for subscribing to the messages that other nodes publish to this node.
+// Local returns a new connection to this node's NATS server, or to the external one.
 func (t *Transport) Local() (*nats.Conn, error) {
-	if t.server == nil {
-		return t.connect(t.url)
+	if _, err := t.startedServer(); err != nil {
+		return nil, err
 	}
-	return t.connect("", nats.InProcessServer(t.server), nats.PingInterval(idlePingEvery))
+	return t.local()
 }
 
-// Dial returns a new connection for publishing to a peer, without waiting for the peer. The connection reconnects
+func (t *Transport) local() (*nats.Conn, error) {
+	if t.url != "" {
+		return t.connect(t.url)
+	}
+	return t.connect("", nats.InProcessServer(t.server.Load()), nats.PingInterval(idlePingEvery))
+}
+
+// Dial returns a new connection to a peer's NATS server, without waiting for the peer. The connection reconnects
 // forever, and its handlers report each change. A publish fails while it is disconnected.
-func (t *Transport) Dial(p keeperapi.Peer) (*nats.Conn, error) {
-	options := []nats.Option{nats.PingInterval(idlePingEvery)}
-	if t.server != nil {
+func (t *Transport) Dial(p keeperapi.Peer, options ...nats.Option) (*nats.Conn, error) {
+	options = append(options, nats.PingInterval(idlePingEvery))
+	if t.url == "" {
 		options = append(options, nats.SyncQueueLen(replyQueue))
 	}
 	return t.dial("nats://"+p.Address, options...)
@@ -89,12 +92,14 @@ func (t *Transport) Dial(p keeperapi.Peer) (*nats.Conn, error) {
 // The library's default allocates 512 KiB for each question.
 const replyQueue = 64
 
+var errNoSecret = errors.New("cannot connect to other nodes: the fleet secret is not set")
+
 func (t *Transport) dial(url string, more ...nats.Option) (*nats.Conn, error) {
-	if t.server == nil {
+	if t.url != "" {
 		return t.connect(t.url, more...)
 	}
 	if t.keys == nil {
-		return nil, errors.New("cannot connect to other nodes: the fleet secret is not set")
+		return nil, errNoSecret
 	}
 	return t.connect(url, append(more, t.keys.client()...)...)
 }
@@ -104,7 +109,7 @@ func (t *Transport) Store() (*nats.Conn, error) {
 	if t.Copies() == 0 || t.Held() {
 		return nil, ErrNoStore
 	}
-	if t.server == nil || t.ownCopies > 0 {
+	if t.url != "" || t.ownCopies > 0 {
 		return t.Local()
 	}
 	peers, _ := t.Peers()
@@ -128,7 +133,7 @@ func storeURLs(peers []keeperapi.Peer) (urls []string) {
 // the connection leads to a former store node, and there is no other.
 func (t *Transport) UpdateStore(c *nats.Conn) bool {
 	peers, _ := t.Peers()
-	return t.server == nil || t.ownCopies > 0 || followStore(c, peers)
+	return t.url != "" || t.ownCopies > 0 || followStore(c, peers)
 }
 
 // followStore also moves a connection away from a former store node that now runs without a store, because that node
@@ -162,7 +167,7 @@ func mostCopies(peers []keeperapi.Peer) (most int) {
 
 // Together reports whether a connection leads to one of three replicas, regardless of the keepers' list.
 func (t *Transport) Together(c *nats.Conn) bool {
-	return t.server != nil && c.ConnectedClusterName() != ""
+	return t.url == "" && c.ConnectedClusterName() != ""
 }
 
 // HoldStore keeps the store unused, for example while another node migrates its messages to three replicas.
@@ -181,12 +186,9 @@ func (t *Transport) wake() {
 	t.peers.Set(&peers)
 }
 
-// subscribe handles the messages for a subject on a new local connection, until the engine closes.
+// subscribe is Subscribe until the engine closes.
 func (t *Transport) subscribe(subject string, handle nats.MsgHandler) error {
-	c, err := t.Local()
-	if err == nil {
-		_, err = c.Subscribe(subject, handle)
-	}
+	_, err := t.Subscribe(subject, func(_ *nats.Conn, m *nats.Msg) { handle(m) })
 	return err
 }
 

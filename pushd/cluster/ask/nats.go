@@ -7,7 +7,11 @@ import (
 	"strings"
 
 	"github.com/nats-io/nats.go"
+
+	"github.com/pushfleet/pushfleet/pushd/store/engine"
 )
+
+// Questions pass through NATS if that is external, and to and from nodes of release 0.9.0.
 
 // Headers of questions and answers.
 const (
@@ -16,9 +20,15 @@ const (
 	headerRoom  = 64           // bytes that the header of a part takes at most
 )
 
-// foreign reports whether a question comes from another fleet on the same NATS.
-func foreign(question *nats.Msg, tag uint16) bool {
-	return question.Header.Get(headerFleet) != strconv.Itoa(int(tag))
+func subject(node string) string { return "push.q." + strings.ReplaceAll(node, ".", "%2E") }
+
+// subscribe passes on the questions to a node, except those of another fleet on the same NATS.
+func subscribe(t *engine.Transport, node string, take func(request)) (end func(), err error) {
+	return t.Subscribe(subject(node), func(c *nats.Conn, m *nats.Msg) {
+		if m.Header.Get(headerFleet) == strconv.Itoa(int(t.Tag())) {
+			take(request{string(m.Data), func(answer []byte) error { return respond(c, m, answer) }})
+		}
+	})
 }
 
 // respond sends an answer in as many parts as the server's max_payload requires.
@@ -40,19 +50,42 @@ func respond(c *nats.Conn, question *nats.Msg, answer []byte) error {
 // each new subscription and of its end, which costs more than the question.
 type inbox struct {
 	*nats.Subscription
+	conn      *nats.Conn
 	questions int // so far; the reply subject ends with this number
 }
 
-// request sends a question and joins the parts of its answer. If a part is lost, it waits until ctx ends.
-func (c conn) request(ctx context.Context, question string) ([]byte, error) {
-	in, err := c.takeInbox()
+func awaitConnected(ctx context.Context, c *nats.Conn) error {
+	if c.IsConnected() {
+		return nil
+	}
+	changed := c.StatusChanged(nats.CONNECTED, nats.CLOSED)
+	defer c.RemoveStatusListener(changed)
+	for !c.IsConnected() {
+		if c.IsClosed() {
+			return nats.ErrConnectionClosed
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}
+
+// askThroughNATS sends a question and joins the parts of its answer. If a part is lost, it waits until ctx ends.
+func (c *conn) askThroughNATS(ctx context.Context, through *nats.Conn, question string) ([]byte, error) {
+	if err := awaitConnected(ctx, through); err != nil {
+		return nil, err
+	}
+	in, err := c.takeInbox(through)
 	if err != nil {
 		return nil, err
 	}
 	in.questions++
 	reply := strings.TrimSuffix(in.Subject, "*") + strconv.Itoa(in.questions)
-	header := nats.Header{headerFleet: {strconv.Itoa(int(c.tag))}}
-	err = c.PublishMsg(&nats.Msg{Subject: subject(c.to.ID), Reply: reply, Header: header, Data: []byte(question)})
+	header := nats.Header{headerFleet: {strconv.Itoa(int(c.transport.Tag()))}}
+	err = through.PublishMsg(&nats.Msg{Subject: subject(c.to.ID), Reply: reply, Header: header, Data: []byte(question)})
 	var answer []byte
 	if err == nil {
 		answer, err = in.read(ctx, reply)
@@ -68,14 +101,16 @@ func (c conn) request(ctx context.Context, question string) ([]byte, error) {
 	return answer, err
 }
 
-func (c conn) takeInbox() (inbox, error) {
+func (c *conn) takeInbox(through *nats.Conn) (inbox, error) {
 	select {
 	case in := <-c.idle:
-		return in, nil
+		if in.conn == through { // any other has ended with its connection
+			return in, nil
+		}
 	default:
-		s, err := c.SubscribeSync(nats.NewInbox() + ".*")
-		return inbox{Subscription: s}, err
 	}
+	s, err := through.SubscribeSync(nats.NewInbox() + ".*")
+	return inbox{Subscription: s, conn: through}, err
 }
 
 // read returns the answer with a reply subject. It skips further answers to earlier questions.
@@ -90,7 +125,7 @@ func (in inbox) read(ctx context.Context, reply string) (answer []byte, err erro
 		}
 		size, _ := strconv.Atoi(m.Header.Get(headerSize))
 		if size == 0 {
-			return m.Data, nil
+			return append([]byte{}, m.Data...), nil // an empty answer is not nil
 		}
 		answer = append(answer, m.Data...)
 		if len(answer) >= min(size, sizeMax) {
