@@ -96,6 +96,7 @@ type Fleet struct {
 	core      *routing.Node
 	timer     *time.Timer
 	closed    bool
+	outgoing  *outgoing // during lockedAndSend
 	regions   regions
 	repairs   repairs
 	former    pushdapi.Link // the counters of the closed links
@@ -133,9 +134,30 @@ func (f *Fleet) locked(fn func()) {
 	f.step(fn)
 }
 
+// outgoing is the links that have a frame to send. Further ones use their own goroutines, which work in parallel.
+type outgoing struct {
+	links [4]*link.Link
+	count int
+}
+
+// lockedAndSend is like locked, and then sends the frames itself. It is not for event loops, whose threads may have
+// other file descriptors.
+func (f *Fleet) lockedAndSend(fn func()) {
+	o := new(outgoing)
+	f.mu.Lock()
+	f.outgoing = o
+	f.step(fn)
+	for _, l := range o.links[:o.count] {
+		l.Flush()
+	}
+}
+
 // step releases the lock.
 func (f *Fleet) step(fn func()) {
-	defer f.mu.Unlock()
+	defer func() {
+		f.outgoing = nil
+		f.mu.Unlock()
+	}()
 	if f.closed || f.core == nil {
 		return
 	}
@@ -269,7 +291,7 @@ func (f *Fleet) ShortWindow() (age time.Duration) {
 // Publish is described at publish.Fleet.
 func (f *Fleet) Publish(from routing.Publisher, messages []routing.Message) (taken int) {
 	if !f.gateway.Full() {
-		f.locked(func() { taken = f.core.Publish(from, messages) })
+		f.lockedAndSend(func() { taken = f.core.Publish(from, messages) })
 		f.gateway.Run()
 	}
 	return taken

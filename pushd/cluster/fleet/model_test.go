@@ -182,8 +182,14 @@ func (w *world) way(from, to *modelNode) Peer {
 		time.AfterFunc(wait, func() { to.fleet.Receive(fmt.Sprint(from.id), frame) })
 		return nil
 	}
-	return Peer{Node: fmt.Sprint(to.id), Epoch: fmt.Sprint(to.id), Name: fmt.Sprint(to.id), Dial: func() (func([]byte) error, func(), error) { return send, func() {}, nil }}
+	return Peer{Node: fmt.Sprint(to.id), Epoch: fmt.Sprint(to.id), Name: fmt.Sprint(to.id), Dial: func() (Carrier, error) { return sendFunc(send), nil }}
 }
+
+type sendFunc func([]byte) error
+
+func (send sendFunc) Send(frame []byte) error { return send(frame) }
+func (sendFunc) Prompt() bool                 { return true }
+func (sendFunc) Close()                       {}
 
 func (n *modelNode) leave() { n.fleet.Leave(n.w.t.Context(), false) }
 

@@ -26,8 +26,14 @@ type Peer struct {
 	Region string
 	Name   string // as Receive is told it
 	At     string // where it is reached; with another address it is dialled anew
-	// Dial returns a function that sends the node a frame (see link.Config), and one that disconnects.
-	Dial func() (send func(frame []byte) error, end func(), err error)
+	Dial   func() (Carrier, error)
+}
+
+// Carrier takes the frames to one node. Send and Prompt are described at link.Config.
+type Carrier interface {
+	Send(frame []byte) error
+	Prompt() bool
+	Close()
 }
 
 // peer is the link to another node. It implements routing.Link.
@@ -109,12 +115,13 @@ func (f *Fleet) setPeers(ctx context.Context, now []Peer, successor bool) error 
 }
 
 func (f *Fleet) dial(c Peer) (*peer, error) {
-	send, end, err := c.Dial()
+	carrier, err := c.Dial()
 	if err != nil {
 		return nil, err
 	}
-	p := &peer{f: f, node: c.Node, at: c.At, end: end}
-	p.Link = link.New(link.Config{Peer: c.Node, Mesh: &f.mesh, Send: send, Take: p.take, Lost: p.lost, Up: p.up, Silence: f.Knobs.Silence.Get, Bytes: f.Knobs.Bytes.Get})
+	p := &peer{f: f, node: c.Node, at: c.At, end: carrier.Close}
+	p.Link = link.New(link.Config{Peer: c.Node, Mesh: &f.mesh, Send: carrier.Send, Prompt: carrier.Prompt, Take: p.take, Lost: p.lost, Up: p.up,
+		Silence: f.Knobs.Silence.Get, Bytes: f.Knobs.Bytes.Get})
 	return p, nil
 }
 
@@ -134,8 +141,28 @@ func (f *Fleet) Receive(from string, frame []byte) bool {
 	return p != nil
 }
 
+// ReceiveAndTake is Receive for the goroutine that reads a node's connection; see link.Link.ReceiveAndTake.
+func (f *Fleet) ReceiveAndTake(from string, frame []byte, read func()) (relieved bool) {
+	p := (*f.peers.Load())[from]
+	return p != nil && p.Link.ReceiveAndTake(frame, read)
+}
+
+// Send implements routing.Link. The caller holds the fleet's lock.
+func (p *peer) Send(record []byte, urgent bool) error {
+	o := p.f.outgoing
+	if o == nil || o.count == len(o.links) {
+		return p.Link.Send(record, urgent)
+	}
+	due, err := p.Queue(record, urgent)
+	if due {
+		o.links[o.count] = p.Link
+		o.count++
+	}
+	return err
+}
+
 // put ignores errors, because the link reports any loss through lost.
-func (p *peer) put(record []byte, urgent bool) { _ = p.Send(record, urgent) }
+func (p *peer) put(record []byte, urgent bool) { _ = p.Link.Send(record, urgent) }
 
 // Probe implements routing.Link. Every few seconds, a question for the node's time serves as the probe.
 func (p *peer) Probe() {
@@ -146,7 +173,7 @@ func (p *peer) Probe() {
 
 func (p *peer) askTime(newLink bool) bool {
 	question := p.f.transit.Question(p.node, newLink)
-	return question != nil && p.Send(question, true) == nil
+	return question != nil && p.Link.Send(question, true) == nil
 }
 
 func (p *peer) up() {
@@ -180,7 +207,8 @@ func (p *peer) take(_ uint32, records link.Records) bool {
 		decoded = append(decoded, routing.Decode(r))
 	}
 	if !needsGateway(records) {
-		f.do(func() { p.handle(records, decoded) })
+		f.lockedAndSend(func() { p.handle(records, decoded) })
+		f.gateway.Start()
 		return true
 	}
 	if f.watcher != nil {
@@ -190,7 +218,7 @@ func (p *peer) take(_ uint32, records link.Records) bool {
 		return false
 	}
 	defer f.gateway.End()
-	f.locked(func() { p.handle(records, decoded) })
+	f.lockedAndSend(func() { p.handle(records, decoded) })
 	f.gateway.Run()
 	return true
 }

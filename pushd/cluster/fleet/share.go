@@ -64,7 +64,7 @@ func (p *peer) sendCopies(round uint64, records iter.Seq[[]byte]) bool {
 				return false
 			}
 		}
-		if p.sharing.Load() != round || p.Send(record, true) != nil {
+		if p.sharing.Load() != round || p.Link.Send(record, true) != nil {
 			return false
 		}
 	}

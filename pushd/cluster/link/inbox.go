@@ -7,7 +7,7 @@ import (
 
 // inbox accepts the incoming frames of a link in order, and decides when to acknowledge them.
 type inbox struct {
-	wakeWriter func()
+	wakeWriter func(at time.Time)
 
 	stream     uint32 // of the peer
 	generation uint32 // for Config.Take
@@ -94,7 +94,7 @@ func (in *inbox) finish(f incoming, now time.Time) {
 
 func (in *inbox) ackNow(now time.Time) {
 	in.ackAt = now
-	in.wakeWriter()
+	in.wakeWriter(now)
 }
 
 func (in *inbox) ackSoon(now time.Time) {

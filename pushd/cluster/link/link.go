@@ -46,6 +46,8 @@ type Config struct {
 	Mesh *Mesh
 	// Send sends a frame and does not keep it. It may block; only the link's own goroutine waits for it.
 	Send func(frame []byte) error
+	// Prompt reports whether Send waits only for a full socket. It may be nil, and must not use the link.
+	Prompt func() bool
 	// Take handles the incoming frames one by one. When generation changes, records may be missing in
 	// between. If Take returns false, this frame and all later ones are left for a successor process.
 	Take func(generation uint32, r Records) bool
@@ -81,6 +83,11 @@ type Link struct {
 	refused    bool  // Config.Take has returned false
 	closeFlags uint8 // set once Close is called
 	closed     bool
+	sending    bool        // a goroutine is in sendDue
+	taking     bool        // a goroutine is in takeQueued
+	relief     func()      // see ReceiveAndTake
+	timer      *time.Timer // of runWriter; nil in a Stepped link
+	timerAt    time.Time
 	out        outbox
 	in         inbox
 	remote     remote
@@ -111,7 +118,7 @@ func newLink(c Config, seed uint64, now func() time.Time) *Link {
 	l := &Link{c: c, now: now, incarnation: seed | 1, clock: clock{now(), uint32(seed >> 32)},
 		wake: make(chan struct{}, 1), arrived: make(chan struct{}, 1), done: make(chan struct{})}
 	l.out = outbox{stream: uint32(seed)/2 + 1, clock: l.clock}
-	l.in = inbox{generation: 1, wakeWriter: l.wakeWriter}
+	l.in = inbox{generation: 1, wakeWriter: l.wakeWriterAt}
 	l.detour.wake = make(chan struct{}, 1)
 	return l
 }
@@ -122,6 +129,7 @@ func (l *Link) Start() {
 	defer l.mu.Unlock()
 	l.live.heardAt = l.now()
 	l.live.timer = time.AfterFunc(beat, l.checkTimeout)
+	l.timer, l.timerAt = time.NewTimer(0), l.now()
 	l.beginWait(l.now())
 	l.running.Go(l.runWriter)
 	l.running.Go(l.runReader)
@@ -157,7 +165,11 @@ func (l *Link) ready(limit int64) error {
 func (l *Link) Put(record []byte) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.put(record, true, l.c.Bytes())
+	due, err := l.put(record, true, l.c.Bytes())
+	if due {
+		l.wakeWriter()
+	}
+	return err
 }
 
 // Send is Put for a record that must not be skipped. It may use twice the queue's size, and beyond that
@@ -166,25 +178,35 @@ func (l *Link) Put(record []byte) error {
 func (l *Link) Send(record []byte, urgent bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	err := l.put(record, urgent, 2*l.c.Bytes())
-	if err == ErrFull {
-		l.overflow, err = true, ErrSilent
-		l.live.checkIn(0, l.now())
+	due, err := l.queue(record, urgent)
+	if due {
+		l.wakeWriter()
 	}
 	return err
 }
 
-func (l *Link) put(record []byte, urgent bool, limit int64) error {
+func (l *Link) queue(record []byte, urgent bool) (due bool, err error) {
+	due, err = l.put(record, urgent, 2*l.c.Bytes())
+	if err == ErrFull {
+		l.overflow, err = true, ErrSilent
+		l.live.checkIn(0, l.now())
+	}
+	return due, err
+}
+
+// put reports whether a frame may be due now.
+func (l *Link) put(record []byte, urgent bool, limit int64) (due bool, err error) {
 	if err := l.ready(limit); err != nil {
-		return err
+		return false, err
 	}
 	now := l.now()
 	l.beginWait(now)
-	wake := l.out.add(record, urgent, now)
-	if wake {
-		l.wakeWriter()
+	earlier := l.out.add(record, urgent, now)
+	if earlier && !urgent && l.out.sent == len(l.out.frames) {
+		l.wakeWriterAt(now.Add(ackWithin))
+		return false, nil
 	}
-	return nil
+	return earlier, nil
 }
 
 func notify(c chan struct{}) {

@@ -129,6 +129,7 @@ func (l *Link) checkTimeout() {
 	l.mu.Lock()
 	now := l.now()
 	l.live.checkAt = time.Time{}
+	l.relieve()
 	if l.closed || !l.waits() {
 		l.mu.Unlock()
 		return

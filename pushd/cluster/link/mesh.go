@@ -67,7 +67,7 @@ func (m *Mesh) receive(l *Link, b []byte) error {
 	case other != nil && leg == legToThird:
 		other.carry(legFromThird, l.c.Peer, frame)
 	case other != nil:
-		return other.receive(frame, l)
+		return other.receiveForReader(frame, l)
 	case leg == legFromThird && m.Heard != nil:
 		m.Heard(name)
 	}

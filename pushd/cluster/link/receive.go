@@ -7,14 +7,22 @@ func (l *Link) Receive(b []byte) error {
 	if len(b) > 0 && b[0] == kindEnvelope {
 		return l.c.Mesh.receive(l, b)
 	}
-	return l.receive(b, nil)
+	return l.receiveForReader(b, nil)
 }
 
-// receive handles a frame that came through via, or directly if via is nil.
-func (l *Link) receive(b []byte, via *Link) error {
+func (l *Link) receiveForReader(b []byte, via *Link) error {
+	queued, err := l.receive(b, via)
+	if queued {
+		notify(l.arrived)
+	}
+	return err
+}
+
+// receive handles a frame that came through via, or directly if via is nil. It reports whether Config.Take is due.
+func (l *Link) receive(b []byte, via *Link) (queued bool, err error) {
 	h, records, err := parse(b)
 	if err != nil {
-		return err
+		return false, err
 	}
 	l.mu.Lock()
 	defer l.unlockAndNotify()
@@ -24,7 +32,7 @@ func (l *Link) receive(b []byte, via *Link) error {
 		quietSince = time.Time{}
 	}
 	if l.closed || l.remote.outdated(&h, quietSince) {
-		return nil
+		return false, nil
 	}
 	l.noteSender(&h, now)
 	l.notePath(&h, via, now)
@@ -34,11 +42,11 @@ func (l *Link) receive(b []byte, via *Link) error {
 		// A probe of the direct path does not show that the detour works.
 	case h.to == l.incarnation && age <= h.ttl:
 		l.live.heardAt, l.live.probing, l.live.peerWait = now, false, time.Duration(age)*time.Millisecond
-		l.accept(&h, records, now)
+		queued = l.accept(&h, records, now)
 	case h.flags&flagClose == 0:
 		l.in.reject(&h, now)
 	}
-	return nil
+	return queued, nil
 }
 
 func (l *Link) noteSender(h *head, now time.Time) {
@@ -56,7 +64,7 @@ func (l *Link) noteSender(h *head, now time.Time) {
 }
 
 // accept handles a frame that is meant for this process, and has not expired.
-func (l *Link) accept(h *head, records []byte, now time.Time) {
+func (l *Link) accept(h *head, records []byte, now time.Time) (queued bool) {
 	wake := l.out.acknowledge(h, now)
 	closing := h.flags&flagClose != 0
 	switch {
@@ -74,13 +82,7 @@ func (l *Link) accept(h *head, records []byte, now time.Time) {
 	if wake {
 		l.wakeWriter()
 	}
-	if h.seq == 0 || closing || l.closeFlags != 0 || l.refused {
-		return
-	}
-	queued := l.in.accept(h, records, now)
-	if queued {
-		notify(l.arrived)
-	}
+	return h.seq != 0 && !closing && l.closeFlags == 0 && !l.refused && l.in.accept(h, records, now)
 }
 
 // runReader runs until Close.
@@ -97,6 +99,15 @@ func (l *Link) runReader() {
 
 func (l *Link) takeArrived() {
 	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.taking {
+		l.takeQueued()
+	}
+}
+
+// takeQueued also takes the frames that arrive meanwhile. It releases the lock while Config.Take runs.
+func (l *Link) takeQueued() {
+	l.taking = true
 	for !l.closed && !l.refused {
 		f, ok := l.in.pop()
 		if !ok {
@@ -110,5 +121,5 @@ func (l *Link) takeArrived() {
 			l.in.finish(f, l.now())
 		}
 	}
-	l.mu.Unlock()
+	l.taking = false
 }

@@ -7,17 +7,24 @@ import (
 
 // runWriter runs until Close.
 func (l *Link) runWriter() {
-	timer := time.NewTimer(0)
-	defer timer.Stop()
+	defer l.timer.Stop()
 	for {
-		timer.Reset(l.flushDirect())
+		fired := false
 		select {
 		case <-l.wake:
-		case <-timer.C:
+		case <-l.timer.C:
+			fired = true
 		case <-l.done:
 			l.sendClose()
 			return
 		}
+		l.mu.Lock()
+		if fired {
+			l.timerAt = l.now().Add(2 * never)
+			l.relieve()
+		}
+		l.sendDue(false)
+		l.mu.Unlock()
 	}
 }
 
@@ -30,20 +37,41 @@ func (l *Link) wakeWriter() {
 	}
 }
 
-// flushDirect sends the frames that are due, and returns the time until the next one.
-func (l *Link) flushDirect() time.Duration {
-	for {
-		l.mu.Lock()
-		b, wait := l.nextDirect(l.now())
-		l.out.lend(b)
-		l.mu.Unlock()
-		if b == nil {
+// sendDue sends the frames that are due, sets the timer for the next one, and returns the time until then. It releases
+// the lock while it sends. A goroutine that is sending already also sends the frames of later callers.
+func (l *Link) sendDue(hurried bool) time.Duration {
+	if l.sending || l.closed {
+		return never
+	}
+	l.sending = true
+	l.running.Add(1)
+	defer l.running.Done()
+	defer func() { l.sending = false }()
+	for !l.closed {
+		if hurried && !l.flushes() {
+			l.wakeWriter()
+			break
+		}
+		now := l.now()
+		b, wait := l.nextDirect(now)
+		if l.out.lend(b); b == nil {
+			l.setTimer(now.Add(wait), wait)
 			return wait
 		}
-		err := l.c.Send(b) // a lost frame is sent again
-		if errors.Is(err, ErrNoTransport) {
+		l.mu.Unlock()
+		if err := l.c.Send(b); errors.Is(err, ErrNoTransport) { // a lost frame is sent again
 			l.awaitTransport()
 		}
+		l.mu.Lock()
+	}
+	return never
+}
+
+// setTimer never postpones the timer, because changing it for each frame costs more than a needless wake-up.
+func (l *Link) setTimer(at time.Time, wait time.Duration) {
+	if l.timer != nil && at.Before(l.timerAt) {
+		l.timerAt = at
+		l.timer.Reset(wait)
 	}
 }
 

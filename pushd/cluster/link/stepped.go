@@ -40,7 +40,10 @@ func (s *Stepped) Step() {
 		}
 	}
 	wait, _ := s.flushDetour()
-	s.due = s.now().Add(min(wait, s.flushDirect()))
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	wait = min(wait, s.sendDue(false))
+	s.due = s.now().Add(wait)
 }
 
 // Stop is like Close with a context that is done.

@@ -15,8 +15,11 @@ type carrier struct {
 	engine *atomic.Pointer[engine.Engine]
 	to     keeperapi.Peer
 
+	direct atomic.Bool // the last frame took a direct connection
+
 	// For NATS.
 	subject, sender string
+	fragmenting     sync.Mutex
 	fragments       link.Sender
 
 	mu    sync.Mutex
@@ -27,9 +30,10 @@ type carrier struct {
 
 var errNotConnected = errors.New("there is no connection to the other node")
 
-// send is link.Config.Send.
-func (c *carrier) send(frame []byte) error {
+// Send implements fleet.Carrier.
+func (c *carrier) Send(frame []byte) error {
 	way, e, err := c.way()
+	c.direct.Store(way.Direct != nil)
 	switch {
 	case err != nil:
 		return err
@@ -38,9 +42,14 @@ func (c *carrier) send(frame []byte) error {
 	case way.NATS == nil:
 		return errNotConnected
 	}
+	c.fragmenting.Lock() // the frame that closes a link can overlap with a caller of Flush
+	defer c.fragmenting.Unlock()
 	c.fragments.Send = func(message []byte) error { return way.NATS.PublishRequest(c.subject, c.sender, message) }
 	return c.fragments.Put(frame, e.Tag(), int(way.NATS.MaxPayload()))
 }
+
+// Prompt implements fleet.Carrier. The library for NATS can wait for a handshake.
+func (c *carrier) Prompt() bool { return c.direct.Load() }
 
 func (c *carrier) way() (engine.Way, *engine.Engine, error) {
 	c.mu.Lock()
@@ -59,7 +68,8 @@ func (c *carrier) way() (engine.Way, *engine.Engine, error) {
 	return way, c.from, nil
 }
 
-func (c *carrier) end() {
+// Close implements fleet.Carrier.
+func (c *carrier) Close() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.ended = true

@@ -76,14 +76,20 @@ func (m *Member) join(e *engine.Engine) (end func(context.Context)) {
 
 // readFrames returns when the connection has ended.
 func (m *Member) readFrames(c *engine.Conn) {
-	from := subjectOf(c.From)
-	for {
-		frame, err := c.Receive()
-		if err != nil {
-			return
+	from, ended := subjectOf(c.From), make(chan struct{})
+	var read func()
+	read = func() {
+		for relieved := false; !relieved; {
+			frame, err := c.Receive()
+			if err != nil {
+				close(ended)
+				return
+			}
+			relieved = m.c.Fleet.ReceiveAndTake(from, frame, read)
 		}
-		m.c.Fleet.Receive(from, frame)
 	}
+	read()
+	<-ended
 }
 
 // A starting node waits for its peers before it accepts clients: for meetKeepers if no keeper responds, and for
@@ -139,12 +145,12 @@ func (m *Member) met(storeKnown bool) bool {
 func (m *Member) meet(ctx context.Context, peers []keeperapi.Peer) {
 	var all []fleet.Peer
 	for _, p := range m.reachable(peers) {
-		all = append(all, fleet.Peer{Node: p.ID, Epoch: p.Epoch, Region: p.Region, Name: subjectOf(p.ID), At: p.Address, Dial: func() (func([]byte) error, func(), error) {
+		all = append(all, fleet.Peer{Node: p.ID, Epoch: p.Epoch, Region: p.Region, Name: subjectOf(p.ID), At: p.Address, Dial: func() (fleet.Carrier, error) {
 			c := &carrier{engine: &m.supervisor.open, to: p, subject: subjectOf(p.ID), sender: subjectOf(m.c.Node.NodeName)}
 			if _, _, err := c.way(); err != nil && err != link.ErrNoTransport {
-				return nil, nil, err
+				return nil, err
 			}
-			return c.send, c.end, nil
+			return c, nil
 		}})
 	}
 	if err := m.c.Fleet.SetPeers(ctx, all); err != nil {

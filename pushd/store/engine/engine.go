@@ -116,7 +116,7 @@ func OpenContext(ctx context.Context, cfg Config) (*Engine, error) {
 	open, end := context.WithCancel(context.Background())
 	e := &Engine{earlierDamage: cfg.DamageCount, end: end,
 		Transport: &Transport{node: cfg.Node, url: cfg.URL, shard: cfg.Shard, login: cfg.Login, log: cfg.Log, open: open}}
-	e.port.services, e.onDemand.waiting = map[Protocol]*service{}, map[*subscription]bool{}
+	e.onDemand.waiting = map[*subscription]bool{}
 	f := filesOf(cfg)
 	if f.replicated() {
 		e.ownCopies = copies

@@ -16,16 +16,13 @@ import (
 // connection. Any other is a client of the NATS server: a node without a store, or a node of release 0.9.0.
 type port struct {
 	listener net.Listener
-
-	mu       sync.Mutex
-	services map[Protocol]*service
+	services sync.Map // of *service, by Protocol
 }
 
 // service is the handler of one protocol.
 type service struct {
-	ctx     context.Context // ends its connections
-	serve   func(*Conn)
-	running sync.WaitGroup
+	ctx   context.Context // ends its connections
+	serve func(*Conn)
 }
 
 // acceptPause follows a failed accept, for example without a free descriptor.
@@ -87,15 +84,14 @@ func (t *Transport) greet(socket net.Conn) {
 	if err != nil || string(to) != t.node {
 		return
 	}
-	s := t.port.begin(protocol)
-	if s == nil {
+	s, ok := t.port.services.Load(protocol)
+	if !ok {
 		return
 	}
-	defer s.running.Done()
-	defer context.AfterFunc(s.ctx, c.Close)()
+	defer context.AfterFunc(s.(*service).ctx, c.Close)()
 	if c.From = string(from); c.Send(nil) == nil {
 		_ = socket.SetDeadline(time.Time{})
-		s.serve(c)
+		s.(*service).serve(c)
 	}
 }
 
@@ -117,31 +113,13 @@ func (t *Transport) passToServer(client net.Conn) {
 	_, _ = io.Copy(client, pipe)
 }
 
-// begin returns the service of a protocol, or nil. The caller must call running.Done.
-func (p *port) begin(protocol Protocol) *service {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	s := p.services[protocol]
-	if s != nil {
-		s.running.Add(1)
-	}
-	return s
-}
-
-// Serve calls serve for each direct connection of a protocol, on a goroutine of its own. end closes these connections,
-// and waits for the calls.
+// Serve calls serve for each direct connection of a protocol, on a goroutine of its own. end closes these connections.
 func (t *Transport) Serve(protocol Protocol, serve func(*Conn)) (end func()) {
 	ctx, cancel := context.WithCancel(t.open)
-	s, p := &service{ctx: ctx, serve: serve}, &t.port
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	p.services[protocol] = s
+	t.port.services.Store(protocol, &service{ctx, serve})
 	return func() {
-		p.mu.Lock()
-		delete(p.services, protocol)
-		p.mu.Unlock()
+		t.port.services.Delete(protocol)
 		cancel()
-		s.running.Wait()
 	}
 }
 
