@@ -339,6 +339,11 @@ func (s *search) adopt(l locked, r *round, a *answer) {
 		l.prepend(r, older[:shared+1], base)
 		return
 	}
+	diverged := l.ofUsers && by != 0 && l.sharesPosition(base, older)
+	if diverged && l.is(hasSeveral|hasOlder) { // the positions of a connected client would pass a message that it lacks
+		l.release(older)
+		return
+	}
 	for l.first() < s.cut {
 		l.dropOldest()
 	}
@@ -347,7 +352,9 @@ func (s *search) adopt(l locked, r *round, a *answer) {
 	case l.ofUsers:
 		l.show()
 		l.changed, l.former = min(l.changed, a.changed), by
-		r.formerAge = s.formerAge(l)
+		if r.formerAge = s.formerAge(l); diverged {
+			l.former = 0
+		}
 	case !a.touched && !l.is(isTouched):
 		l.changed = min(l.changed, a.changed)
 	case l.head == s.cut:
@@ -375,6 +382,16 @@ func (s *search) adopt(l locked, r *round, a *answer) {
 	} else {
 		l.release(older)
 	}
+}
+
+// sharesPosition reports whether another node's log has passed through one of this log's positions. If they have
+// different positions at the cut, one of them lacks a message.
+func (l locked) sharesPosition(base Position, entries []entry) bool {
+	has := func(p Position) bool {
+		_, ok := l.find(p)
+		return ok
+	}
+	return has(base) || slices.ContainsFunc(entries, func(e entry) bool { return has(e.pos) })
 }
 
 // formerAge returns for how long clients may have had the positions that an adoption replaces. It is negative if none has.
