@@ -34,7 +34,7 @@ func levels() []string { return []string{"debug", "info", "warn", "error"} }
 func NewKnobs(r *knob.Registry) Knobs {
 	k := Knobs{
 		Percent: r.Int(knob.Spec{Name: "gc.percent", Unit: "percent", Risk: knob.Medium,
-			Help: "Percentage by which the heap must grow to trigger a garbage collection. The environment variable GOGC sets the initial value. Higher values use less CPU and more memory. Connections and messages are outside the Go heap."}, 200, 1, percentMax),
+			Help: "Percentage by which the heap must grow to trigger a garbage collection. It applies only to the part that a collection must scan, and so not to the buffers of the store. The environment variable GOGC sets the initial value. Higher values use less CPU and more memory. Connections and messages are outside the Go heap."}, 200, 1, percentMax),
 		Limit: r.Bytes(knob.Spec{Name: "gc.memory_limit", Risk: knob.High,
 			Help: "Soft memory limit of the Go runtime. The environment variable GOMEMLIMIT sets the initial value. Memory for connection state, queues and messages does not count towards this limit. A value of 0 means no limit. A limit that is smaller than the live heap wastes CPU time."}, 0, 0, 1<<50),
 		Hold: r.Int(knob.Spec{Name: "gc.hold_while_backlog", Unit: "messages", Risk: knob.High,

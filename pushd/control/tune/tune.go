@@ -52,7 +52,8 @@ type Tuner struct {
 type collector struct {
 	setPercent func(int) int
 	setLimit   func(int64) int64
-	heap       func() int64 // bytes of objects
+	heap       func() int64          // bytes of objects
+	scale      func(percent int) int // see scaledPercent
 }
 
 // unset is no percentage and no limit that anybody could ask for.
@@ -64,7 +65,7 @@ const percentOff = -1
 // New makes a Tuner.
 func New(c Config) *Tuner {
 	return &Tuner{c: c, turned: make(chan struct{}, 1), stop: make(chan struct{}), percent: unset, limit: unset,
-		gc: collector{debug.SetGCPercent, debug.SetMemoryLimit, heapBytes}}
+		gc: collector{debug.SetGCPercent, debug.SetMemoryLimit, heapBytes, scaledPercent}}
 }
 
 // TurnLevel has log.level set v, now and when it changes. Call it before Start.
@@ -79,6 +80,7 @@ func (t *Tuner) Start() {
 	for _, name := range []string{t.c.Knobs.Percent.Name(), t.c.Knobs.Limit.Name(), t.c.Knobs.Hold.Name(), t.c.Knobs.LogLevel.Name()} {
 		t.c.Registry.OnChange(name, func(knob.State) { t.turn() })
 	}
+	t.turnAfterCollections()
 	t.done.Go(t.run) // ended by Close
 }
 
@@ -134,6 +136,8 @@ func (t *Tuner) apply() {
 		percent = percentOff
 	case t.hasty.Load():
 		percent *= hastyTimes
+	default:
+		percent = t.gc.scale(percent)
 	}
 	if limit == 0 {
 		limit = math.MaxInt64

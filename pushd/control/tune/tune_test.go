@@ -31,6 +31,7 @@ func newFake(t *testing.T) *fake {
 	f.Tuner = New(Config{Knobs: NewKnobs(f.r), Registry: f.r, Backlog: f.backlog.Load})
 	f.TurnLevel(&f.level)
 	f.gc = collector{
+		scale:      func(percent int) int { return percent },
 		setPercent: func(n int) int { f.told = append(f.told, fmt.Sprint("percent ", n)); return 0 },
 		setLimit:   func(n int64) int64 { f.told = append(f.told, fmt.Sprint("limit ", n)); return 0 },
 		heap:       f.heap.Load,
