@@ -42,7 +42,7 @@ type Reader interface {
 	Ack(user string, seq uint64)
 	// Admit records that a user is in groups, for nodes of release 0.9.0. It is false if the store cannot take the admission now: try again.
 	Admit(Admission) bool
-	// TicketKeys returns the keys of the tickets in positions, of which the first signs. It is empty until the store is open.
+	// TicketKeys returns the keys of the tickets in positions, of which the first signs. It is nil until the store has been open.
 	TicketKeys() []string
 	// Last is the position up to which Events.Arrived has been given the messages for this node.
 	Last() uint64

@@ -71,13 +71,14 @@ type Manager struct {
 	c           Config
 	since       time.Time // no client connected earlier
 	now         atomic.Pointer[inbox.Inbox]
-	last        atomic.Uint64         // the newest message that an earlier inbox has delivered
-	hadPeers    atomic.Bool           // another node may have read the store since this process began
-	known       atomic.Bool           // the fleet has a store
-	refused     atomic.Uint64         // writes while the external NATS could not be the store
-	refusal     atomic.Pointer[error] // why the external NATS cannot be the store; or nil
-	closedAt    atomic.Int64          // Uptime when a store was last closed, to be opened again
-	slowFigures slowRead[Figures]     // belongs to the goroutine that takes a sample
+	last        atomic.Uint64            // the newest message that an earlier inbox has delivered
+	lastKeys    atomic.Pointer[[]string] // the TicketKeys of an earlier inbox
+	hadPeers    atomic.Bool              // another node may have read the store since this process began
+	known       atomic.Bool              // the fleet has a store
+	refused     atomic.Uint64            // writes while the external NATS could not be the store
+	refusal     atomic.Pointer[error]    // why the external NATS cannot be the store; or nil
+	closedAt    atomic.Int64             // Uptime when a store was last closed, to be opened again
+	slowFigures slowRead[Figures]        // belongs to the goroutine that takes a sample
 	inherited   inheritedAcks
 	losses      msglog.Losses
 }
@@ -119,6 +120,7 @@ func (r *Manager) Use(parts *engine.Engine) (end func(context.Context)) {
 			r.c.Hooks.WhileOpen(same)
 			reminders.Wait()
 			r.last.Store(b.Last())
+			r.lastKeys.Store(new(r.TicketKeys()))
 			r.closedAt.Store(int64(r.c.Uptime()))
 			r.now.Store(nil)
 			b.Close()
@@ -279,10 +281,15 @@ func (r *Manager) Admit(a store.Admission) bool {
 	return b != nil && b.Admit(a)
 }
 
-// TicketKeys is inbox.Inbox.TicketKeys; empty while there is none.
+// TicketKeys is inbox.Inbox.TicketKeys. Clients keep logging in while the store reopens, so the last keys stay valid meanwhile.
 func (r *Manager) TicketKeys() []string {
 	if b := r.now.Load(); b != nil {
-		return b.TicketKeys()
+		if keys := b.TicketKeys(); keys != nil {
+			return keys
+		}
+	}
+	if keys := r.lastKeys.Load(); keys != nil {
+		return *keys
 	}
 	return nil
 }

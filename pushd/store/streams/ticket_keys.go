@@ -18,12 +18,12 @@ const ticketKeysMax = 64
 // NewTicketKey returns a value for MetaTicketKeys.
 func NewTicketKey() string { return strings.ToLower(rand.Text()) }
 
-// TicketKeys returns the keys of a message stream, of which the first signs. info may be nil.
+// TicketKeys returns the keys of a message stream, of which the first signs. It returns nil only if info has not been read yet.
 func TicketKeys(info *jetstream.StreamInfo) []string {
-	if info == nil {
+	if info == nil || info.Config.Name == "" {
 		return nil
 	}
-	return strings.Fields(info.Config.Metadata[MetaTicketKeys])
+	return append([]string{}, strings.Fields(info.Config.Metadata[MetaTicketKeys])...)
 }
 
 // JoinTicketKeys returns the value for MetaTicketKeys of a store that also accepts the keys of a backup.

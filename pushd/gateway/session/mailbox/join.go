@@ -118,7 +118,7 @@ func (js *joins) limits(slot uint32, c *conn.Conn, b *mailbox) (limits []store.L
 // resolve finishes the joins from before the node had reached the store. It returns false if it still has not.
 func (js *joins) resolve(slot uint32, c *conn.Conn, b *mailbox, j *joining) bool {
 	began := js.reader(b).Began()
-	if began == 0 {
+	if began == 0 || js.reader(b).TicketKeys() == nil { // the successor of an upgrade knows its beginning first
 		return false
 	}
 	if b.since <= store.CameFirst {
