@@ -32,7 +32,7 @@
 //   - agreement.go and status.go agree on owners while the members' lists differ.
 //   - recall.go and repeats.go let a gateway read the others' logs at one point in a name's order.
 //   - standby.go, holder.go and held.go arrange a second copy of each log, and pass_on.go empties a node that leaves.
-//   - online.go and backup.go generate the fleet-wide online events.
+//   - online.go and backup.go generate the fleet-wide online events, and locate.go finds out whether users are connected.
 //   - presence.go merges the member lists, of which each gateway keeps a copy (package roster).
 package routing
 
@@ -97,6 +97,7 @@ const TickEvery = view.TickEvery
 // Calls go one way: a part calls only the parts that are listed after it here, and never the Node. If its work
 // concerns an earlier part, it returns a result, and the Node acts on that. docs/architecture.md has a picture.
 type Node struct {
+	locator   locator
 	sharing   sharing
 	entry     entry
 	owner     owner
@@ -123,6 +124,7 @@ func New(name, epoch string, seed uint64, v *view.View, host Host) *Node {
 	serial := seed & (1<<27 - 1)
 	ps := &peers{host: host, view: v, origin: seed >> 8, serial: serial, firstSerial: serial, byName: map[string]*peer{}}
 	n := &Node{peers: ps}
+	n.locator = locator{peers: ps, owner: &n.owner, routes: &n.routes, requests: &n.requests}
 	n.sharing = sharing{peers: ps, entry: &n.entry, requests: &n.requests, statuses: &n.statuses, all: &partition.Set{}}
 	n.entry = entry{peers: ps, isolation: &n.isolation, losses: &n.losses, gateway: &n.gateway, requests: &n.requests, ids: &n.ids,
 		routes: &n.routes, statuses: &n.statuses, unanswered: map[uint32]int{}}

@@ -33,6 +33,7 @@ const (
 	kindOffer       byte = 'g' // entries for a standby; see Offer
 	kindRelieve     byte = 'c' // partitions that have another standby now
 	kindFence       byte = 'f' // serial; is answered when the standby has copied the logs of all earlier offers
+	kindLocate      byte = 'l' // serial, pairs of a name and a user; see locate.go
 	kindOnlyHeld    byte = 'd' // subscribed names that have no receiver on the sender, which is their standby
 )
 
@@ -71,7 +72,7 @@ func Decode(b []byte) Record {
 // that has handed those to its successor must leave such a record to the successor.
 func NeedsGateway(record []byte) bool {
 	switch record[0] {
-	case kindHello, kindMarkers, kindPublish, kindDeliver, kindRoster, kindRecall, kindRead:
+	case kindHello, kindMarkers, kindPublish, kindDeliver, kindRoster, kindRecall, kindRead, kindLocate:
 		return true
 	}
 	return false
@@ -140,6 +141,8 @@ func (n *Node) handle(from *peer, record Record) error {
 		n.holder.onRelieve(from, r)
 	case kindFence:
 		n.holder.onFence(from, r)
+	case kindLocate:
+		n.locator.onLocate(from, r)
 	case kindOnlyHeld:
 		n.owner.onOnlyHeld(from, r)
 	case kindRead:
