@@ -240,7 +240,7 @@ func (p *Program[C]) Print(w io.Writer, c *C) {
 		if value == "" {
 			value = "–"
 		} else if strings.Contains(value, "://") {
-			value = redact.URL(value)
+			value = redact.Webhook(value)
 		}
 		fmt.Fprintf(w, "%-33s %-32s %s\n", key, value, sources.Source(key))
 	}

@@ -2,6 +2,8 @@
 package redact
 
 import (
+	"crypto/sha256"
+	"fmt"
 	"regexp"
 	"strings"
 )
@@ -67,4 +69,22 @@ func Text(s string) string {
 		return s
 	}
 	return inText.ReplaceAllStringFunc(s, URL)
+}
+
+// webPath finds the path of each web address in a list that URL has masked.
+var webPath = regexp.MustCompile(`(?i)(https?://[^/?\s]*/)([^?\s]+?)([?\s]|,[\w.-]*=?\w+://|$)`)
+
+// Webhook is like URL, and also masks the path, where many services put a webhook's secret. Four digits of the path's
+// hash tell two webhooks apart.
+func Webhook(s string) string {
+	var out strings.Builder
+	for s = URL(s); ; {
+		at := webPath.FindStringSubmatchIndex(s)
+		if at == nil {
+			return out.String() + s
+		}
+		sum := sha256.Sum256([]byte(s[at[4]:at[5]]))
+		fmt.Fprintf(&out, "%s%s-%x", s[:at[4]], Mask, sum[:2])
+		s = s[at[5]:]
+	}
 }

@@ -38,3 +38,17 @@ func FuzzURL(f *testing.F) {
 		}
 	})
 }
+
+func TestWebhookHidesThePath(t *testing.T) {
+	for in, want := range map[string]string{
+		"https://a":                               "https://a",
+		"https://a/?code=secret":                  "https://a/?code=xxxxx",
+		"nats://a/subject":                        "nats://a/subject",
+		"HTTPS://u:secret@a/secret?secret":        "HTTPS://u:xxxxx@a/xxxxx-2bb8?xxxxx",
+		"shop=http://a/secret,chat=http://b/se,t": "shop=http://a/xxxxx-2bb8,chat=http://b/xxxxx-8873",
+	} {
+		if got := Webhook(in); got != want {
+			t.Errorf("%s: %s, want %s", in, got, want)
+		}
+	}
+}

@@ -77,7 +77,7 @@ func (w *Webhooks) send(q *queue, app *pusher.App, b *batch) {
 	failure := &webhook.Failure{Text: "the application no longer has a webhook_url", Refused: true}
 	to := q.app
 	if app != nil && app.WebhookURL != "" {
-		to = redact.URL(app.WebhookURL)
+		to = redact.Webhook(app.WebhookURL)
 		if w.AwaitBackup != nil {
 			w.AwaitBackup(w.ctx)
 		}

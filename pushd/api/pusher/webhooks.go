@@ -201,7 +201,7 @@ func (w *Webhooks) Figures(name string) *pushdapi.Events {
 	} else {
 		stats.Failing = ""
 	}
-	return stats.Figures(redact.URL(app.WebhookURL))
+	return stats.Figures(redact.Webhook(app.WebhookURL))
 }
 
 // Close reports all departures and sends the remaining events, until ctx is done. It waits for no retry.

@@ -66,7 +66,7 @@ type Config struct {
 // goroutine, and but for Close and TakeOver none waits.
 type Feed struct {
 	Config
-	to      string // URL for people, without its password
+	to      string // URL for people, without its secrets
 	sender  *webhook.Sender
 	serial  bool           // the sender takes one request at a time
 	seed    maphash.Seed   // of the lanes
@@ -246,7 +246,7 @@ func (f *Feed) account(r *request, dropped string) {
 func (f *Feed) To() string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return redact.URL(f.wanted.URL)
+	return redact.Webhook(f.wanted.URL)
 }
 
 // Stats tells what became of events.

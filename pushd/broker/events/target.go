@@ -23,7 +23,7 @@ type Target struct {
 // Load checks the URL and reads SecretFile and HeadersFile.
 func (t Target) Load() (_ Target, err error) {
 	if _, err := url.Parse(t.URL); err != nil {
-		return t, errors.New("cannot parse the events URL: " + redact.URL(t.URL))
+		return t, errors.New("cannot parse the events URL: " + redact.Webhook(t.URL))
 	}
 	if t.SecretFile != "" || t.Secrets == nil {
 		t.Secrets, err = ReadSecrets(t.SecretFile)
@@ -79,7 +79,7 @@ func reloaded(t Target) Target {
 }
 
 func (f *Feed) useTarget(t Target) {
-	f.Target, f.to = t, redact.URL(t.URL)
+	f.Target, f.to = t, redact.Webhook(t.URL)
 	transport := f.Transport
 	u, _ := url.Parse(t.URL) // Load has parsed it
 	f.serial = isSubject(u)

@@ -56,7 +56,7 @@ func (c *Config) checkEvents(add settings.Adder, readFile func(string) ([]byte, 
 			key = "events.url"
 		}
 		if !events.GoodURL(e.URL) {
-			add(key, "%q is not a valid events URL: use https://HOST/PATH; in a private network, http://HOST/PATH and nats://HOST/SUBJECT also work", redact.URL(e.URL))
+			add(key, "%q is not a valid events URL: use https://HOST/PATH; in a private network, http://HOST/PATH and nats://HOST/SUBJECT also work", redact.Webhook(e.URL))
 		}
 		if c.Events.SecretFile == "" {
 			add("events.secret_file", "webhooks need a signing secret: %s, and pass it with --events-secret-file", events.SecretAdvice)

@@ -118,7 +118,7 @@ func knobScope(k knob.State) string {
 // withoutSecrets masks the credentials in URLs. All other secrets are in files.
 func withoutSecrets(value string) string {
 	if strings.Contains(value, "://") || strings.Contains(value, "@") && !strings.HasPrefix(value, "/") {
-		return redact.URL(value)
+		return redact.Webhook(value)
 	}
 	return value
 }

@@ -110,7 +110,7 @@ func failureOfResponse(r *http.Response) *Failure {
 	case code >= 200 && code < 300:
 		return nil
 	case code >= 300 && code < 400:
-		f.Text = fmt.Sprintf("redirected to %q, but redirects are not followed: use that address as the webhook's URL", redact.URL(r.Header.Get("Location")))
+		f.Text = fmt.Sprintf("redirected to %q, but redirects are not followed: use that address as the webhook's URL", redact.Webhook(r.Header.Get("Location")))
 	case code == http.StatusTooManyRequests || code >= 502 && code <= 504:
 		f.After = min(retryAfter(r.Header.Get("Retry-After")), retryAfterMax)
 	default:
