@@ -25,8 +25,14 @@ const settingsKnob = keeperapi.ConfigPrefix + configitem.Settings
 type deviations struct {
 	lacking map[string][]string // the nodes have not applied it
 	own     map[string][]string // they have, but use a value of their own
+	unseen  map[string][]string // nothing is known to differ, but the nodes are not connected
 	passing bool                // a running node may be about to catch up
 }
+
+const (
+	causeOffline = "nothing was checked, because the node has no session with the keepers: see pushctl status"
+	causeStopped = "nothing was checked, because the node is stopped; it gets the keepers' values when it starts"
+)
 
 func causeLines(causes ...map[string][]string) (lines []string) {
 	for _, byCause := range causes {
@@ -40,7 +46,7 @@ func causeLines(causes ...map[string][]string) (lines []string) {
 // deviationsOf compares the nodes with the histories of the knobs that a file governs. histories needs only the item
 // "settings", and the knobs that have changed after the revision of some node.
 func deviationsOf(nodes []keeperapi.NodeInfo, histories map[string]*keeperapi.History, governs func(knob string) bool) deviations {
-	d := deviations{lacking: map[string][]string{}, own: map[string][]string{}}
+	d := deviations{lacking: map[string][]string{}, own: map[string][]string{}, unseen: map[string][]string{}}
 	lacks := func(n *keeperapi.NodeInfo, cause string) { d.lacking[cause] = append(d.lacking[cause], n.ID) }
 	left, failed := switching{}, []string{}
 	if h := histories[settingsKnob]; h != nil {
@@ -63,6 +69,8 @@ func deviationsOf(nodes []keeperapi.NodeInfo, histories map[string]*keeperapi.Hi
 		case left[n.ID] > 0:
 			lacks(n, "the start settings are not in force yet")
 			d.passing = true
+		case !n.Connected:
+			d.unseen[causeOffline] = append(d.unseen[causeOffline], n.ID)
 		}
 		for _, drift := range n.Drift {
 			if !governs(drift.Knob) {
@@ -104,7 +112,8 @@ func readDeviations(ctx context.Context, f *app.Fleet, governs func(knob string)
 	knobs, knobsErr := f.Knobs(ctx, f.Read)
 	items, itemsErr := f.Client.Config(ctx, f.Read)
 	nodes, nodesErr := f.Nodes(ctx, f.Read)
-	if err := cmp.Or(knobsErr, itemsErr, nodesErr); err != nil {
+	stopped, stoppedErr := f.Client.Stopped(ctx, f.Read)
+	if err := cmp.Or(knobsErr, itemsErr, nodesErr, stoppedErr); err != nil {
 		return d, err
 	}
 	histories := map[string]*keeperapi.History{}
@@ -116,7 +125,11 @@ func readDeviations(ctx context.Context, f *app.Fleet, governs func(knob string)
 			}
 		}
 	}
-	return deviationsOf(nodes, histories, governs), nil
+	d = deviationsOf(nodes, histories, governs)
+	for _, n := range stopped {
+		d.unseen[causeStopped] = append(d.unseen[causeStopped], n.ID)
+	}
+	return d, nil
 }
 
 // checkNodes fails if nodes have not applied what a file governs, after it has waited for them as a change does. A
@@ -138,9 +151,11 @@ func checkNodes(f *app.Fleet, c *cli.Context, governs func(knob string) bool) er
 	case err != nil:
 		return app.Partial(fmt.Errorf("the keepers have the file's values, but the nodes cannot be checked: %w; see pushctl status", err))
 	case check && len(d.lacking)+len(d.own) > 0:
-		return errors.New("nodes differ from the file:\n  " + strings.Join(causeLines(d.lacking, d.own), "\n  "))
+		return errors.New("nodes differ from the file:\n  " + strings.Join(causeLines(d.lacking, d.own, d.unseen), "\n  "))
+	case check && len(d.unseen[causeOffline]) > 0:
+		return errors.New("nodes may differ from the file:\n  " + strings.Join(causeLines(d.unseen), "\n  "))
 	}
-	for _, line := range causeLines(d.own) {
+	for _, line := range causeLines(d.own, d.unseen) {
 		fmt.Fprintln(f.Err, "warning: "+line)
 	}
 	if len(d.lacking) > 0 {

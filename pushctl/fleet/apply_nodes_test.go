@@ -41,6 +41,13 @@ func TestDeviationsOfNodes(t *testing.T) {
 	}, "", "")
 }
 
+func TestNodeWithoutASessionIsNamed(t *testing.T) {
+	d := deviationsOf([]keeperapi.NodeInfo{{Node: keeperapi.Node{ID: "gw"}}, {Connected: true}}, nil, func(string) bool { return true })
+	if got := causeLines(d.unseen); len(got) != 1 || !strings.HasPrefix(got[0], "on gw, nothing was checked") {
+		t.Errorf("got %q", got)
+	}
+}
+
 func TestLaggingFileHasTheUndoOfApply(t *testing.T) {
 	err := laggingFile(&keeperapi.Answer{Result: keeperapi.Result{Revision: 9}, Applied: &keeperapi.Applied{Of: 1}})
 	if hint := app.Next(err); !strings.Contains(hint, "pushctl apply --undo r9") || strings.Contains(hint, "rollback") {

@@ -88,11 +88,11 @@ func (w *follower) current(i *keeperapi.RolloutInfo) {
 
 func stepState(i *keeperapi.RolloutInfo, applied int) string {
 	switch {
-	case i.Phase == keeperapi.PhaseDone:
+	case i.Phase == keeperapi.PhaseDone && applied == len(i.Reached):
 		return "ok"
 	case i.Phase == keeperapi.PhaseBroke:
 		return "broke"
-	case i.Phase != keeperapi.PhaseRunning:
+	case i.Phase != keeperapi.PhaseRunning && i.Phase != keeperapi.PhaseDone:
 		return string(i.Phase)
 	case applied < len(i.Reached):
 		return fmt.Sprintf("%d of %d applied", applied, len(i.Reached))

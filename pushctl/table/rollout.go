@@ -116,6 +116,11 @@ func RolloutEnd(i *keeperapi.RolloutInfo, reached []string, st Style) []string {
 		if slices.ContainsFunc([]string{"lost.", "untimely.", "unserved"}, func(metric string) bool { return strings.Contains(r.Guard, metric) }) {
 			lines = append(lines, "the guard leaves out a single slow client on each node; pushctl stats does not")
 		}
+		for _, n := range i.Reached {
+			if !n.Applied {
+				lines = append(lines, Safe(n.Node)+" has not applied it yet")
+			}
+		}
 		if i.Unjudged != "" {
 			lines = append(lines, Block(Safe(i.Unjudged), "")...)
 		}

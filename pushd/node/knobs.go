@@ -30,31 +30,32 @@ import (
 
 // knobs are all knobs of a node, declared by the rooms that obey them.
 type knobs struct {
-	registry *knob.Registry
-	started  []knob.State      // before the keepers' values applied
-	settings map[string]string // see config.Config.Shared
-	changed  *knob.Changed
-	reactor  reactor.Knobs
-	router   router.Knobs
-	session  conn.Knobs
-	queue    queue.Knobs
-	publish  broker.Knobs
-	fleet    fleet.Knobs
-	admin    admin.Knobs
-	tap      tap.Knobs
-	tls      tlsconn.Knobs
-	tune     tune.Knobs
-	recorder recorder.Knobs
-	inbox    streams.Knobs
-	events   events.Knobs
-	dispatch dispatch.Knobs
-	jobs     jobs.Knobs
-	messages *knob.Int
-	history  *knob.Int
-	closed   *knob.Int
-	check    *knob.Duration
-	urls     *knob.List[string]
-	drain    *knob.Duration
+	registry      *knob.Registry
+	started       []knob.State      // before the keepers' values applied
+	settings      map[string]string // see config.Config.Shared
+	fleetSettings []string          // see config.Config.FromFleet
+	changed       *knob.Changed
+	reactor       reactor.Knobs
+	router        router.Knobs
+	session       conn.Knobs
+	queue         queue.Knobs
+	publish       broker.Knobs
+	fleet         fleet.Knobs
+	admin         admin.Knobs
+	tap           tap.Knobs
+	tls           tlsconn.Knobs
+	tune          tune.Knobs
+	recorder      recorder.Knobs
+	inbox         streams.Knobs
+	events        events.Knobs
+	dispatch      dispatch.Knobs
+	jobs          jobs.Knobs
+	messages      *knob.Int
+	history       *knob.Int
+	closed        *knob.Int
+	check         *knob.Duration
+	urls          *knob.List[string]
+	drain         *knob.Duration
 }
 
 // Knobs declares all knobs of a node with their defaults, to check settings
@@ -76,7 +77,7 @@ func startKnobs(cfg *config.Config, connsMax int64) (knobs, error) {
 		return k, err
 	}
 	k.started = k.registry.List()
-	k.settings = cfg.Shared(k.registry)
+	k.settings, k.fleetSettings = cfg.Shared(k.registry), cfg.FromFleet()
 	return k, nil
 }
 

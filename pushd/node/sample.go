@@ -33,7 +33,7 @@ func (n *Node) sample(ctx context.Context, s *figures.Sample) {
 	}
 	s.Problems = n.problems()
 	_ = n.readiness() // keeps n.unready current without health checks
-	s.Settings, s.ProcessSeconds = n.knobs.settings, s.Mono.Seconds()
+	s.Settings, s.FleetSettings, s.ProcessSeconds = n.knobs.settings, n.knobs.fleetSettings, s.Mono.Seconds()
 	if n.drainer.All() {
 		s.DrainedSeconds = n.drainer.Draining().Seconds
 	}

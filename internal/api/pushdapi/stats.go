@@ -62,6 +62,7 @@ type Stats struct {
 	Checked bool `json:"checked,omitempty"`
 	// Settings are the start settings that the nodes of a fleet should have in common, by flag.
 	Settings       map[string]string       `json:"settings,omitempty"`
+	FleetSettings  []string                `json:"fleet_settings,omitempty"`  // those that the keepers have given
 	Certificates   []certstate.Certificate `json:"certificates,omitempty"`    // other than those in TLS
 	ProcessSeconds float64                 `json:"process_seconds,omitempty"` // since the last start or upgrade
 	DrainedSeconds float64                 `json:"drained_seconds,omitempty"` // since pushctl drain; 0 without a drain

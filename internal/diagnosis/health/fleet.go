@@ -413,7 +413,8 @@ func differences(v *View) (all []Difference) {
 		for _, s := range nodes {
 			d.Nodes[s.Settings[name]] = append(d.Nodes[s.Settings[name]], s.Node)
 		}
-		if len(d.Nodes) > 1 {
+		own := func(s *pushdapi.Stats) bool { return s.Settings[name] != "" && !slices.Contains(s.FleetSettings, name) }
+		if len(d.Nodes) > 1 && slices.ContainsFunc(nodes, own) {
 			all = append(all, d)
 		}
 	}

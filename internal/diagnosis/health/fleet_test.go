@@ -118,6 +118,9 @@ func TestFleetRules(t *testing.T) {
 	f("warning settings_differ[gw-3]", "--events-url", func(v *View) { v.Nodes[2].Stats.Settings["--events-url"] = "https://shop" })
 	f("warning settings_differ[gw-1]", "--auth", func(v *View) { delete(v.Nodes[0].Stats.Settings, "--auth") })
 	f("ok", "", func(v *View) { v.Nodes[0].Stats.Settings = nil })
+	f("ok", "", func(v *View) {
+		v.Nodes[2].Stats.Settings["--auth-jwt-issuer"], v.Nodes[2].Stats.FleetSettings = "shop", []string{"--auth-jwt-issuer"}
+	})
 	f("critical second_fleet[]", "gw-9 (10.0.0.9)", func(v *View) { v.Keepers[1].Status.FormerRunning = []string{"gw-9 (10.0.0.9)"} })
 	f("critical second_fleet[]", "running at 10.0.0.9", func(v *View) { v.Keepers[1].Status.RestoredAt = "10.0.0.9" })
 	f("warning removal_blocked[gw-9]", "gw-8 is down; to keep the host, run pushctl nodes remove gw-9 --cancel", func(v *View) {

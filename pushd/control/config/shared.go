@@ -7,7 +7,6 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/config/knob"
-	"github.com/pushfleet/pushfleet/internal/security/redact"
 )
 
 // Shared returns the start settings that all nodes of a fleet should have in common, by flag,
@@ -25,7 +24,7 @@ func (c *Config) Shared(knobs *knob.Registry) map[string]string {
 			text = set(list)
 		}
 		if text != "false" {
-			all["--"+k.Flag] = redact.Text(text)
+			all["--"+k.Flag] = withoutSecrets(text)
 		}
 	}
 	if c.TLSOn() {
@@ -41,6 +40,16 @@ func (c *Config) Shared(knobs *knob.Registry) map[string]string {
 	}
 	maps.DeleteFunc(all, func(_, value string) bool { return value == "" })
 	return all
+}
+
+// FromFleet returns the flags of those settings of Shared whose values the keepers have given.
+func (c *Config) FromFleet() (flags []string) {
+	for _, k := range keys() {
+		if given := c.given(k.Name); k.Common && len(given) > 0 && given[len(given)-1].Source == pushdapi.SourceSettings {
+			flags = append(flags, "--"+k.Flag)
+		}
+	}
+	return flags
 }
 
 func sizesMachine(knob string) bool {
