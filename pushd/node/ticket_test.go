@@ -84,6 +84,14 @@ func TestTicketsDecideOnTheStoredMessagesOfAnAbsence(t *testing.T) {
 		edit: func(pos string) string { return regexp.MustCompile(`_[^-]*`).ReplaceAllString(pos, "") }})
 	f("another device has joined", story{before: one, after: withNew(one), query: "&gpos=@", want: []string{"gap", "old room"},
 		meanwhile: func(n *testnode.Node) { resumeAs(t, n, "ann", "", "new").leave(n) }})
+	f("a follow after a removal", story{before: one, query: "&gpos=@", want: []string{"gap", "old room"},
+		meanwhile: func(n *testnode.Node) {
+			storeToGroup(t, n, "room0", "before the removal")
+			changeMember(t, n, http.MethodDelete, "room0", "ann")
+			if status, body := callAPI(t, n, http.MethodPut, "/v1/users/ann/groups/room0", ""); status != http.StatusOK {
+				t.Error(status, body)
+			}
+		}})
 	f("a removal that was lifted", story{before: one, after: one, query: "&gpos=@", want: []string{"gap", "old room"},
 		meanwhile: func(n *testnode.Node) {
 			changeMember(t, n, http.MethodDelete, "room0", "ann")

@@ -147,11 +147,12 @@ func (ts *tickets) check(slot uint32, c *conn.Conn, b *mailbox, j *joining) {
 		proves := func(p ticket.Proof) bool { return interrupted <= p.After && p.Has(group) }
 		at := slices.IndexFunc(proofs, proves)
 		same = same && (origin == router.ByBackEnd || at == len(proofs)-1 || proves(proofs[len(proofs)-1]))
+		wasMember := len(proofs) < len(login.tickets) || slices.ContainsFunc(proofs, func(p ticket.Proof) bool { return p.Has(group) })
 		switch {
 		case at == 0:
 		case at > 0:
 			j.setStart(group, store.Start{Since: proofs[at].Since})
-		case slices.Contains(login.isNew, group) || origin == router.ByBackEnd && len(proofs) == len(login.tickets):
+		case slices.Contains(login.isNew, group) || origin == router.ByBackEnd && !wasMember:
 			j.setStart(group, store.Start{Since: joined, Owed: store.OwedIfMoved})
 		default:
 			j.setStart(group, store.Start{Since: joined})
