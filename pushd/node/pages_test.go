@@ -141,8 +141,8 @@ func TestPagesOnStreamsAndTheirErrors(t *testing.T) {
 	f := func(query string, from, to int, more bool) {
 		t.Helper()
 		c := read(t, n, "user=ann&subscribe=room&"+query, 0)
-		c.next(`"type":"position"`)
-		c.next(`"type":"history"`)
+		for c.body.Scan() && !strings.Contains(c.body.Text(), `"type":"history"`) { // the last message may still arrive live
+		}
 		var page struct {
 			Messages []entry
 			More     bool

@@ -240,6 +240,9 @@ func (s *socket) Subscribe(ctx context.Context, group string) error {
 	if err == nil && f.Type != "ok" {
 		return ErrRefused
 	}
+	if err == nil {
+		_, err = s.ask(ctx, `"type":"ping"`) // the position that proves the join follows the ok
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if err == nil {
