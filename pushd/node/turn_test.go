@@ -21,6 +21,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
+	"github.com/pushfleet/pushfleet/pushd/control/tune"
 )
 
 // Knobs turned over the API of a node that serves. Those of connections are
@@ -155,7 +156,7 @@ func TestTheCollectorIsTurned(t *testing.T) {
 		turn(t, n, name, value)
 		until(t, name+" "+value, func() bool {
 			p, l, _ := collector()
-			return p == percent && l == limit
+			return p == uint64(tune.ScaledPercent(int(percent))) && l == limit // other tests leave buffers in the heap
 		})
 	}
 	const none = 1<<63 - 1

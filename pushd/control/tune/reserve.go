@@ -15,8 +15,8 @@ const (
 	percentStep = 10
 )
 
-// scaledPercent returns the percentage of the whole live heap that stands for a percentage of its scanned part.
-func scaledPercent(percent int) int {
+// ScaledPercent returns the percentage of the whole live heap that stands for a percentage of its scanned part.
+func ScaledPercent(percent int) int {
 	s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/heap:bytes"}}
 	metrics.Read(s)
 	return scale(percent, s[0].Value.Uint64(), s[1].Value.Uint64())
