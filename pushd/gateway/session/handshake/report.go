@@ -32,7 +32,7 @@ func (h *Handshakes) countReport(slot uint32, r *wire.Request) *wire.HTTPError {
 		return deniedAddress
 	case h.needsTLS(slot, c):
 		return plainClient
-	case h.stopping || h.conns.Admission.Overloaded(h.loop.Now()):
+	case h.stopping || h.conns.Admission.Len() > 0 || h.conns.Admission.Overloaded(h.loop.Now()):
 		return noTimeForReports
 	}
 	report, token, err := wire.ParseReport(r.Report)
