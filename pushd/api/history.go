@@ -2,7 +2,6 @@ package api
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -20,7 +19,7 @@ import (
 // serveHistory lists the stored messages of a user or a group. Without parameters, a user's list starts after their
 // last acknowledgement.
 func (p *Server) serveHistory(w http.ResponseWriter, r *http.Request, to string, group bool) {
-	page, err := pageOf(r.URL.RawQuery)
+	page, including, err := pageOf(r.URL.RawQuery)
 	if err != nil {
 		refuse(w, http.StatusBadRequest, "bad_field", err.Error())
 		return
@@ -33,6 +32,7 @@ func (p *Server) serveHistory(w http.ResponseWriter, r *http.Request, to string,
 		return
 	}
 	a := page.Ask(group, to)
+	a.Local, a.Including = including != 0, including
 	if page == (store.Page{}) {
 		a.Floor, a.First = !group, true
 	}
@@ -42,41 +42,68 @@ func (p *Server) serveHistory(w http.ResponseWriter, r *http.Request, to string,
 		refuseStore(w)
 		return
 	}
-	h := pushdapi.History{Count: got.Waiting, Missed: got.Missed, Parked: got.Parked, More: got.More, Messages: []json.RawMessage{}}
+	h := w.Header()
+	h["Content-Type"], h["Cache-Control"] = asJSON, notStored
+	_, _ = w.Write(encodeHistory(got)) // a failure means that the client is gone
+}
+
+// encodeHistory returns a pushdapi.History. It copies the messages, which were checked when they were published.
+func encodeHistory(got *store.Batch) []byte {
+	const entryHead, fields = 64, 128
+	size := fields
 	for i := range got.Messages {
-		h.Messages = append(h.Messages, got.Messages[i].AppendEntry(nil))
+		size += entryHead + len(got.Messages[i].Data)
 	}
-	answer(w, http.StatusOK, h)
+	text := fmt.Appendf(make([]byte, 0, size), `{"count":%d,"messages":[`, got.Waiting)
+	for i := range got.Messages {
+		if i > 0 {
+			text = append(text, ',')
+		}
+		text = got.Messages[i].AppendEntry(text)
+	}
+	text = append(text, ']')
+	if got.More {
+		text = append(text, `,"more":true`...)
+	}
+	if got.Missed {
+		text = append(text, `,"missed":true`...)
+	}
+	if got.Parked != 0 {
+		text = fmt.Appendf(text, `,"parked":%d`, got.Parked)
+	}
+	return append(text, "}\n"...)
 }
 
 // pageOf reads the parameters of a request for stored messages. An empty parameter counts as absent.
-func pageOf(rawQuery string) (page store.Page, err error) {
+func pageOf(rawQuery string) (page store.Page, including uint64, err error) {
 	query, err := url.ParseQuery(rawQuery)
 	if err != nil {
-		return page, errors.New("cannot parse the query: percent-encode its values")
+		return page, 0, errors.New("cannot parse the query: percent-encode its values")
 	}
 	for _, name := range slices.Sorted(maps.Keys(query)) {
 		text := query.Get(name)
 		number, err := strconv.ParseUint(text, 10, 64)
 		switch {
-		case name != "n" && name != "before" && name != "after":
-			return page, fmt.Errorf("unknown parameter %.40q; use n, before or after", name)
+		case name != "n" && name != "before" && name != "after" && name != "including":
+			return page, 0, fmt.Errorf("unknown parameter %.40q; use n, before, after or including", name)
 		case len(query[name]) > 1:
-			return page, fmt.Errorf("the parameter %s is given more than once", name)
+			return page, 0, fmt.Errorf("the parameter %s is given more than once", name)
 		case text == "":
 		case name == "n" && (err != nil || number < 1 || number > push.PageMax):
-			return page, fmt.Errorf("n=%.40s: expected a number from 1 to %d", text, push.PageMax)
+			return page, 0, fmt.Errorf("n=%.40s: expected a number from 1 to %d", text, push.PageMax)
 		case name == "n":
 			page.Count = int(number)
-		case err != nil || name == "before" && number == 0:
-			return page, fmt.Errorf("%s=%.40s: expected the seq of a message", name, text)
+		case err != nil || name != "after" && number == 0:
+			return page, 0, fmt.Errorf("%s=%.40s: expected the seq of a message", name, text)
+		case name == "including":
+			including = number
 		case name == "before":
 			page.Before = number
 		default:
 			page.After, page.HasAfter = number, true
 		}
 	}
-	return page, nil
+	return page, including, nil
 }
 
 // inboxesUsual is the default number of users in a response.

@@ -1,8 +1,8 @@
 package store
 
 import (
-	"fmt"
 	"math"
+	"strconv"
 )
 
 // Page selects a part of a history. The zero value is the oldest page of the usual size.
@@ -26,12 +26,12 @@ func (p Page) Ask(group bool, name string) Ask {
 
 // AppendEntry appends the message as an entry of a page, which is a JSON object.
 func (m *Message) AppendEntry(dst []byte) []byte {
-	dst = fmt.Appendf(dst, `{"seq":%d,`, m.Seq)
+	dst = append(strconv.AppendUint(append(dst, `{"seq":`...), m.Seq, 10), ',')
 	switch kind := KindOf(m.Data); {
 	case kind == KindEdit:
-		dst = fmt.Appendf(dst, `"edited":%d,`, m.Time)
+		dst = append(strconv.AppendInt(append(dst, `"edited":`...), m.Time, 10), ',')
 	case kind == KindMessage && m.Time != 0:
-		dst = fmt.Appendf(dst, `"time":%d,`, m.Time)
+		dst = append(strconv.AppendInt(append(dst, `"time":`...), m.Time, 10), ',')
 	}
 	return append(dst, m.Data...)
 }

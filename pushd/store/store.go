@@ -198,6 +198,10 @@ type Ask struct {
 	Came uint64
 	// Confirmed is a position up to which a Look must be complete, even if the node has not reached it. It may be 0.
 	Confirmed uint64
+	// Local lets a Look end where this node has read the log, which spares it a round trip to the other replicas. It still
+	// covers the position Including, unless that is 0.
+	Local     bool
+	Including uint64
 
 	// These fields are for a page of the history of one user or group, in which an edited message has its latest Data and
 	// Time, and the Seq of its first version.

@@ -105,7 +105,7 @@ func (c *conn) serve() {
 	}()
 	for began := (time.Time{}); !c.moved(); {
 		c.skipLineEnds()
-		switch size, direct := c.head.next(c.unread, c.server.direct); {
+		switch size, direct := c.head.next(c.unread, c.server.direct, c.server.DirectGet); {
 		case !direct:
 			if c.flush() != nil {
 				return

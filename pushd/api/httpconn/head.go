@@ -24,7 +24,6 @@ type head struct {
 }
 
 const (
-	method     = "POST "
 	version    = " HTTP/1.1\r\n"
 	headEnd    = "\r\n\r\n"
 	lengthName = "\r\ncontent-length: "
@@ -32,14 +31,18 @@ const (
 
 // next looks at the request at the start of b. direct is false if net/http must read it, which includes every
 // unusual or invalid request. Otherwise size is the length of head and body, or 0 if the head is incomplete.
-func (h *head) next(b []byte, allowed func(path string) bool) (size int, direct bool) {
+func (h *head) next(b []byte, posts, gets func(path string) bool) (size int, direct bool) {
 	length, same := h.sameAs(b)
 	if !same {
+		method, allowed := "POST ", posts
+		if gets != nil && bytes.HasPrefix(b, []byte("G")) {
+			method, allowed = "GET ", gets
+		}
 		line, complete := firstLine(b)
 		switch {
 		case !bytes.HasPrefix(b, []byte(method)[:min(len(b), len(method))]):
 			return 0, false
-		case complete && !allowedLine(line, allowed):
+		case complete && !allowedLine(line[len(method):], allowed):
 			return 0, false
 		}
 		end := bytes.Index(b, []byte(headEnd))
@@ -59,8 +62,9 @@ func firstLine(b []byte) (line []byte, complete bool) {
 	return b[:end+1], end >= 0
 }
 
+// allowedLine takes a request line without its method.
 func allowedLine(line []byte, allowed func(path string) bool) bool {
-	target, ok := bytes.CutSuffix(line[len(method):], []byte(version))
+	target, ok := bytes.CutSuffix(line, []byte(version))
 	path, _, _ := bytes.Cut(target, []byte("?"))
 	return ok && bytes.HasPrefix(path, []byte("/")) && allowed(string(path))
 }
@@ -70,7 +74,7 @@ func onlyCRLF(b []byte) bool { return bytes.Count(b, []byte("\n")) == bytes.Coun
 
 // sameAs reports whether b starts with the previous head, apart from the length that it returns.
 func (h *head) sameAs(b []byte) (length int, same bool) {
-	if h.request == nil || !bytes.HasPrefix(b, h.before) {
+	if h.request == nil || h.request.Method == http.MethodGet || !bytes.HasPrefix(b, h.before) {
 		return 0, false
 	}
 	length, digits := number(b[len(h.before):])
@@ -98,13 +102,20 @@ func (h *head) parse(text []byte) bool {
 	h.reader.Reset(&h.source)
 	r, err := http.ReadRequest(h.reader)
 	h.source.Reset(nil) // or it would keep a replaced buffer alive
-	if err != nil || !onlyCRLF(text) || !plainHost(r.Host) || r.Close || r.TransferEncoding != nil || r.ContentLength <= 0 || r.ContentLength > bufferMax {
+	if err != nil || !onlyCRLF(text) || !plainHost(r.Host) || r.Close || r.TransferEncoding != nil || r.ContentLength > bufferMax {
 		return false
 	}
 	for name := range r.Header {
 		if name == "Expect" || name == "Upgrade" || strings.Contains(name, " ") {
 			return false
 		}
+	}
+	switch isGet := r.Method == http.MethodGet; {
+	case isGet != (r.ContentLength == 0):
+		return false
+	case isGet:
+		h.request, h.size = r, len(text)
+		return true
 	}
 	lower := bytes.Clone(text)
 	for i, c := range lower { // bytes.ToLower may change the length

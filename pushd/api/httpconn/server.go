@@ -23,6 +23,9 @@ import (
 type Server struct {
 	// OnHandshake, if set before Serve, gets the result of each TLS handshake.
 	OnHandshake func(peer net.Addr, err error)
+	// DirectGet, if set before Serve, selects the GET requests that may be answered without net/http. Their handlers do not
+	// learn that the caller has left, so they must end by themselves.
+	DirectGet func(path string) bool
 	// OnSlow, if set before Serve, is called for each direct request that hangs; see SlowUpload.
 	OnSlow func(peer net.Addr, reason string)
 	// Uploads, if set before Serve, limits the memory of large POST requests to the direct paths.

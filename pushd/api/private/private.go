@@ -26,6 +26,8 @@ const Admin = "admin"
 type Servers struct {
 	// Direct selects the paths that are served without net/http; see httpconn.New. Set it before listening.
 	Direct func(path string) bool
+	// DirectGet is httpconn.Server.DirectGet.
+	DirectGet func(path string) bool
 	// OnHandshake is described at httpconn.Server. Set it before listening.
 	OnHandshake func(peer net.Addr, err error)
 	// OnSlow is described at httpconn.Server. Set it before listening.
@@ -75,6 +77,7 @@ func (p *Servers) serve(name, asked string, l net.Listener, secure *tls.Config, 
 	s.BaseContext = func(net.Listener) context.Context { return traffic.With(context.Background(), p.traffic) }
 	s.ErrorLog = slog.NewLogLogger(p.log.Handler(), slog.LevelDebug)
 	callers := httpconn.New(s, p.Direct)
+	callers.DirectGet = p.DirectGet
 	callers.OnHandshake = p.OnHandshake
 	callers.OnSlow = p.OnSlow
 	callers.Uploads = p.Uploads

@@ -10,8 +10,8 @@ import (
 )
 
 // Look returns messages that are not to be delivered; see store.Ask.Look. The response for one user or group includes
-// every message that was confirmed before the call, on any node, or it has Batch.More. It leaves out the messages whose
-// ttl has ended.
+// every message that was confirmed before the call, on any node, or it has Batch.More; but see store.Ask.Local. It leaves
+// out the messages whose ttl has ended.
 func (r *Reader) Look(ctx context.Context, a store.Ask) (got *store.Batch, err error) {
 	if !r.log.Ready() {
 		return nil, store.ErrUnavailable
@@ -19,12 +19,30 @@ func (r *Reader) Look(ctx context.Context, a store.Ask) (got *store.Batch, err e
 	if a.All != nil {
 		return r.lookOnce(ctx, a)
 	}
-	if r.client.Replicas > 1 {
-		a.Confirmed, err = r.client.ConfirmedEnd(ctx, streams.Messages)
-		if err != nil {
-			return nil, err
+	if r.client.Replicas <= 1 {
+		return r.page(ctx, a)
+	}
+	if a.Confirmed = r.log.Head(); a.Local && r.covers(a) {
+		if got, err = r.page(ctx, a); err != nil || r.covers(a) { // an edit may have become known meanwhile
+			return got, err
 		}
 	}
+	if a.Confirmed, err = r.client.ConfirmedEnd(ctx, streams.Messages); err != nil {
+		return nil, err
+	}
+	return r.page(ctx, a)
+}
+
+// covers reports whether the log up to a.Confirmed has all that a local page needs. An edit hides the earlier version on
+// every node at once, so the page must also have each edit that this node has heard of.
+func (r *Reader) covers(a store.Ask) bool {
+	state, deletions := &r.log.Info().State, r.config.Deletions
+	hasPosition := a.Including == 0 || a.Including <= a.Confirmed && store.ShardOf(a.Including) == store.ShardOf(a.Confirmed)
+	hasEdits := !deletions.HasEdits() || state.LastSeq <= a.Confirmed && deletions.Latest() <= state.LastTime.UnixMicro()
+	return a.Confirmed > 0 && hasPosition && hasEdits
+}
+
+func (r *Reader) page(ctx context.Context, a store.Ask) (*store.Batch, error) {
 	if a.Newest {
 		return r.pageBefore(ctx, a)
 	}
