@@ -8,6 +8,10 @@ import (
 // A client can resume a group without a position there, for example after a page was reloaded. It needs no gap only if
 // the group has had no message since the positions of its user began.
 
+// broadcastsSlack lets a node's first log of broadcasts count as older than the positions of a user who has just logged
+// in elsewhere. That login has opened a log of broadcasts too, whose messages this node finds by its search.
+const broadcastsSlack = time.Second
+
 // advance returns the time in µs since 1970, or more if last has reached that, and stores the result in last.
 func advance(last *atomic.Int64) int64 {
 	for {
@@ -38,6 +42,8 @@ func (l locked) begin(afterLoss bool) {
 		l.mark(isUnseen, !afterLoss && l.set.inFleet.Load())
 	case afterLoss:
 		l.changed = l.set.changeAt(0)
+	case l.set.inFleet.Load() && l.name().Text == Broadcasts:
+		l.changed = time.Now().Add(-broadcastsSlack).UnixMicro()
 	case l.set.inFleet.Load(): // earlier messages have passed this node by
 		l.changed = time.Now().UnixMicro()
 	default:
