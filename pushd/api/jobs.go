@@ -135,18 +135,26 @@ func ownerOf(g *access.Grant) jobs.Owner {
 }
 
 func (p *Server) startJob(r *http.Request, _ string) (any, error) {
-	var o pushdapi.JobOrder
-	if err := readJSON(r, &o); err != nil {
+	var body struct {
+		pushdapi.JobOrder
+		Users userList `json:"users"`
+	}
+	if err := readJSON(r, &body); err != nil {
 		return nil, err
 	}
-	g := access.From(r.Context())
-	if err := p.checkJob(g, &o); err != nil {
+	g, o, users := access.From(r.Context()), body.JobOrder, body.Users
+	if err := p.checkJob(g, o, users); err != nil {
 		return nil, err
 	}
 	return p.Jobs.Start(r.Context(), o.Send, o.Rate, ownerOf(g), func(add func(string) error, skip func()) error {
 		switch {
-		case o.Users != nil:
-			return addAll(o.Users, add)
+		case users != nil:
+			for part := range partsOf(users) { // checkJob has read the list
+				if err := addAll(part, add); err != nil {
+					return err
+				}
+			}
+			return nil
 		case o.Group != "":
 			return p.rollGroup(o.Group, func(user string) error {
 				if g != nil && !g.User(user) { // a job writes to users, so covering the group is not enough
@@ -162,16 +170,16 @@ func (p *Server) startJob(r *http.Request, _ string) (any, error) {
 	})
 }
 
-// checkJob applies the checks of a message to a job, apart from the limit on users. It checks a long list in parts,
-// so that it holds no second copy.
-func (p *Server) checkJob(g *access.Grant, o *pushdapi.JobOrder) error {
-	const usersPerPart = 1000
-	if len(o.Users) <= usersPerPart {
-		return p.checkJobPart(g, o)
+// checkJob applies the checks of a message to a job, apart from the limit on users.
+func (p *Server) checkJob(g *access.Grant, o pushdapi.JobOrder, users userList) error {
+	if users == nil {
+		return p.checkJobPart(g, &o)
 	}
-	part := *o
-	for part.Users = range slices.Chunk(o.Users, usersPerPart) {
-		if err := p.checkJobPart(g, &part); err != nil {
+	for part, err := range partsOf(users) {
+		if o.Users = part; err == nil {
+			err = p.checkJobPart(g, &o)
+		}
+		if err != nil {
 			return err
 		}
 	}
