@@ -42,6 +42,12 @@ func (a *API) User(ctx context.Context, user string) (User, error) {
 	return call[User](ctx, a, request{path: []string{"users", user}})
 }
 
+// Online returns those of up to 1,000 users who are connected. It costs much less than User.
+func (a *API) Online(ctx context.Context, users ...string) (Online, error) {
+	body := map[string][]string{"users": append([]string{}, users...)}
+	return call[Online](ctx, a, request{method: http.MethodPost, path: []string{"online"}, body: body, names: users})
+}
+
 // Report forwards the body of a request to a client's report URL. user is whom your own session names, or empty; a report
 // without a user can raise only a notice. While 16 calls are running, further reports are dropped with an error.
 func (a *API) Report(ctx context.Context, user string, body io.Reader) error {

@@ -53,6 +53,12 @@ type User struct {
 	Revocations   []Revocation `json:"revocations"` // the latest first
 }
 
+// Online is the result of API.Online.
+type Online struct {
+	Users           []string `json:"online"`           // in the order of the call
+	UnansweredNodes []string `json:"unanswered_nodes"` // may have one of the other users
+}
+
 // Revocation is something that a back end has taken from a user. It applies to the tokens that were issued before At.
 type Revocation struct {
 	Kind  string    `json:"kind"` // ban, login, tokens, group or erasure

@@ -20,6 +20,7 @@ import (
 type Server struct {
 	Node    string          // the name of this node
 	Others  Others          // nil if the node stands alone
+	Locator Locator         // likewise
 	Stopped func() []string // hosts that are down and expected back; set with Others
 	Dropped func() []string // former nodes that may still have clients; set with Others
 

@@ -32,7 +32,7 @@ func (p *Server) serveHistory(w http.ResponseWriter, r *http.Request, to string,
 		return
 	}
 	a := page.Ask(group, to)
-	a.Local, a.Including = including != 0, including
+	a.Including = including
 	if page == (store.Page{}) {
 		a.Floor, a.First = !group, true
 	}

@@ -22,6 +22,7 @@ func serveDirect(t testing.TB, h http.Handler) string {
 		t.Fatal(err)
 	}
 	s := httpconn.New(&http.Server{Handler: h}, func(path string) bool { return path == "/v1/send" || path == "/v1/publish" })
+	s.DirectGet = func(path string) bool { return strings.HasSuffix(path, "/messages") }
 	go s.Serve(l, nil)
 	t.Cleanup(func() { s.Shutdown(context.Background()) })
 	return l.Addr().String()
@@ -100,5 +101,18 @@ func TestSendThatIsCancelledWhileItWaitsIsRefused(t *testing.T) {
 	r.api.takeSend(ctx, w, []byte(`{"user":"bob","data":1}`), false, false, 0)
 	if w.Code == http.StatusOK {
 		t.Errorf("status %d with the body %q", w.Code, w.Body)
+	}
+}
+
+func TestDirectGetsHaveTheResponsesOfNetHTTP(t *testing.T) {
+	const get, send = "GET /v1/users/ann/messages", "POST /v1/send HTTP/1.1\r\nHost: gw-1\r\nContent-Length: 2\r\n\r\n{}"
+	requests := []string{get + " HTTP/1.1\r\nHost: gw-1\r\n\r\n", send, send, get + "?n=x HTTP/1.1\r\nHost: gw-1\r\n\r\n", send,
+		get + " HTTP/1.1\r\nHost: gw-1\r\nContent-Length: 3\r\n\r\nGET", get + " HTTP/1.1\r\nHost: gw-1\r\nContent-Length: 0\r\n\r\n",
+		"GET /v1/users/ann/groups HTTP/1.1\r\nHost: gw-1\r\n\r\n"}
+	mux := newRig(t).mux
+	plain := httptest.NewServer(mux)
+	defer plain.Close()
+	if got, want := responsesTo(t, serveDirect(t, mux), requests), responsesTo(t, plain.Listener.Addr().String(), requests); got != want {
+		t.Errorf("responses\n%s\nwant\n%s", got, want)
 	}
 }

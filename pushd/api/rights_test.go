@@ -114,6 +114,7 @@ func TestRightsOfEveryRoute(t *testing.T) {
 		{"PATCH /v1/jobs/{job}", "", `{"rate":2}`, "only-broadcast shop"},
 		{"POST /v1/reports", "?user=shop:ann", `{"stage":"token","reason":"error"}`, "only-send shop shop-users"},
 		{"POST /v1/reports", "", `{"stage":"token","reason":"error"}`, "only-send" + limited},
+		{"POST /v1/online", "", `{"users":["shop:ann"]}`, "read only-users shop shop-users"},
 		{"GET /v1/dispatch", "?user=shop:ann", "", "read only-users shop shop-users"},
 		{"POST /v1/delete", "", `{"user":"shop:ann","id":"m"}`, "only-delete shop shop-users"},
 		{"POST /v1/delete", "", `{"group":"shop:news","all":true}`, "only-delete shop shop-groups"},

@@ -49,6 +49,7 @@ func (p *Server) routes() []route {
 		{"POST", "/v1/delete", keeperapi.CallDelete, p.ofEraser(p.deleteMessages)},
 		{"POST", "/v1/erase", keeperapi.CallDelete, p.ofEraser(p.erase)},
 		{"GET", "/v1/wipe", keeperapi.CallDelete, p.ofEraser(p.wiped)},
+		{"POST", "/v1/online", keeperapi.CallUsers, p.serveOnline},
 		{"GET", "/v1/dispatch", keeperapi.CallUsers, p.serveDispatch},
 		{"GET", "/v1/inbox", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, _ names) { p.serveInbox(w, r) }},
 		{"GET", "/v1/users/{user}", keeperapi.CallUsers, func(w http.ResponseWriter, r *http.Request, n names) { p.serveUser(w, r, n.user) }},

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"net/http"
+	"strings"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/pushd/api/admin"
@@ -30,7 +31,10 @@ func (n *Node) buildAPI() {
 	n.ports.Unready = n.unready.Load
 	n.ports.Uploads = httpconn.NewUploads(max(n.shared.Messages.Max()/8, 4<<20))
 	n.ports.Direct = func(path string) bool {
-		return path == "/v1/send" || path == "/v1/broadcast" || path == "/v1/publish" || backend.IsTrigger(path)
+		return path == "/v1/send" || path == "/v1/broadcast" || path == "/v1/publish" || path == "/v1/online" || backend.IsTrigger(path)
+	}
+	n.ports.DirectGet = func(path string) bool {
+		return strings.HasSuffix(path, "/messages") && (strings.HasPrefix(path, "/v1/users/") || strings.HasPrefix(path, "/v1/groups/"))
 	}
 	if n.cfg.API.OnClientPort {
 		n.public = public.New(public.Config{Native: n.api, Tokens: n.bearers, Signed: n.pusher.api.Wrap, Ready: n.readiness, Unready: n.unready.Load, Traffic: n.shared.Meters.Traffic, Log: n.log})

@@ -44,6 +44,7 @@ func (n *Node) buildRequests() {
 	n.shareAnswers(asker)
 	n.api.Others, n.api.Dropped = asker, n.member.Dropped
 	n.api.Stopped, n.api.AwaitRevocations = n.member.Stopped, n.awaitRevocations
+	n.api.Locator = n.fleet
 	asker.Expected = n.member.Expected
 	n.member.Use(func(e *engine.Engine) func(context.Context) {
 		end, err := asker.Join(e.Transport)

@@ -169,3 +169,22 @@ func TestPagesOnStreamsAndTheirErrors(t *testing.T) {
 		}
 	}
 }
+
+func TestPageIncludesTheNamedPositionAndAllEdits(t *testing.T) {
+	t.Parallel()
+	inEachStore(t, 100, func(t *testing.T, n *testnode.Node) {
+		for i := range 30 {
+			m := pushdapi.Send{Group: "room", Class: "stored", ID: fmt.Sprint("m", i)}
+			seq, text := publishText(t, n, m, "first"), "first"
+			if i >= 20 {
+				text = "second"
+				publishText(t, n, pushdapi.Send{Group: "room", Replace: true, ID: m.ID}, text)
+			}
+			status, body := callAPI(t, n, "GET", fmt.Sprint("/v1/groups/room/messages?n=1&including=", seq), "")
+			var page struct{ Messages []entry }
+			if err := json.Unmarshal([]byte(body), &page); err != nil || len(page.Messages) != 1 || page.Messages[0].Seq != seq || page.Messages[0].Data != text {
+				t.Fatalf("message %d: %d %s", i, status, body)
+			}
+		}
+	})
+}

@@ -198,9 +198,8 @@ type Ask struct {
 	Came uint64
 	// Confirmed is a position up to which a Look must be complete, even if the node has not reached it. It may be 0.
 	Confirmed uint64
-	// Local lets a Look end where this node has read the log, which spares it a round trip to the other replicas. It still
-	// covers the position Including, unless that is 0.
-	Local     bool
+	// Including, unless it is 0, lets a Look end at any position from this one on. That can spare it the round trips to the
+	// other replicas.
 	Including uint64
 
 	// These fields are for a page of the history of one user or group, in which an edited message has its latest Data and

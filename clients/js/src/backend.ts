@@ -169,8 +169,8 @@ export interface Moved extends Coverage { connections: number; refused?: string 
 export interface Followed extends Coverage { groups: string[] }
 export interface Kicked extends Coverage { kicked: number }
 export interface Messages { count: number; messages: { seq: number; id?: string; user?: string; group?: string; event?: string; from?: string; time?: number; replaced?: boolean; edited?: number; data: unknown }[]; more?: boolean; missed?: boolean }
-/** Without `after`, a page has the newest `n` messages, or the last `n` before a `seq`, and `more` says that there are older ones. `n` is at most 1,000. */
-export interface MessagesQuery { n?: number; before?: number; after?: number }
+/** Without `after`, a page has the newest `n` messages, or the last `n` before a `seq`, and `more` says that there are older ones. `n` is at most 1,000. With `including`, the page may lack messages after that `seq`, and costs much less. */
+export interface MessagesQuery { n?: number; before?: number; after?: number; including?: number }
 export interface Backlog { users: number; waiting: number; bytes: number; parked: number; top: { user: string; waiting: number; bytes: number; oldest?: string; tries: number; parked: number }[] }
 /** One thing that happened to a message or a connection; see docs/reference/traces.md. */
 export interface Step { at: string; event: string; id?: string; user?: string; group?: string; token?: string; class?: string; conn?: string; reason?: string; seq?: number; count?: number; age_seconds?: number }
@@ -182,6 +182,8 @@ export interface ServerApi {
   /** Sends a message to everybody, or to its `group`. */
   readonly broadcast: (message: Omit<Message, "user" | "users">) => Promise<Result>;
   readonly user: (user: string) => Promise<User>;
+  /** Returns those of up to 1,000 users who are connected. It costs much less than `user`. The `unanswered_nodes` may have one of the others. */
+  readonly online: (users: readonly string[]) => Promise<{ online: string[]; unanswered_nodes?: string[] }>;
   /** Closes a user's connections. */
   readonly kick: (user: string) => Promise<Kicked>;
   /** Closes a user's connections and refuses new connections for a time such as `"10m"`. `"0s"` lifts the ban. */
@@ -327,6 +329,7 @@ export function serverApi(nodes: string | string[], options: Options = {}): Serv
     report,
     broadcast: message => call("POST", ["broadcast"], {}, message),
     user: user => call("GET", ["users", user]),
+    online: users => call("POST", ["online"], {}, { users }),
     kick: user => call("DELETE", ["users", user, "sessions"]),
     ban: (user, bar) => bar ? call("DELETE", ["users", user, "sessions"], { bar }) : Promise.reject(failure("bad_field", 'a ban needs a duration such as "10m"')),
     endLogin: (user, sid, bar) => call("DELETE", ["users", user, "logins", sid], { bar }),

@@ -10,7 +10,7 @@ import (
 )
 
 // Look returns messages that are not to be delivered; see store.Ask.Look. The response for one user or group includes
-// every message that was confirmed before the call, on any node, or it has Batch.More; but see store.Ask.Local. It leaves
+// every message that was confirmed before the call, on any node, or it has Batch.More; but see store.Ask.Including. It leaves
 // out the messages whose ttl has ended.
 func (r *Reader) Look(ctx context.Context, a store.Ask) (got *store.Batch, err error) {
 	if !r.log.Ready() {
@@ -22,7 +22,7 @@ func (r *Reader) Look(ctx context.Context, a store.Ask) (got *store.Batch, err e
 	if r.client.Replicas <= 1 {
 		return r.page(ctx, a)
 	}
-	if a.Confirmed = r.log.Head(); a.Local && r.covers(a) {
+	if a.Confirmed = r.log.Head(); a.Including != 0 && r.covers(a) {
 		if got, err = r.page(ctx, a); err != nil || r.covers(a) { // an edit may have become known meanwhile
 			return got, err
 		}
@@ -37,9 +37,9 @@ func (r *Reader) Look(ctx context.Context, a store.Ask) (got *store.Batch, err e
 // every node at once, so the page must also have each edit that this node has heard of.
 func (r *Reader) covers(a store.Ask) bool {
 	state, deletions := &r.log.Info().State, r.config.Deletions
-	hasPosition := a.Including == 0 || a.Including <= a.Confirmed && store.ShardOf(a.Including) == store.ShardOf(a.Confirmed)
+	hasPosition := a.Including <= a.Confirmed && store.ShardOf(a.Including) == store.ShardOf(a.Confirmed)
 	hasEdits := !deletions.HasEdits() || state.LastSeq <= a.Confirmed && deletions.Latest() <= state.LastTime.UnixMicro()
-	return a.Confirmed > 0 && hasPosition && hasEdits
+	return hasPosition && hasEdits
 }
 
 func (r *Reader) page(ctx context.Context, a store.Ask) (*store.Batch, error) {

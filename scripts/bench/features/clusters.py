@@ -133,11 +133,15 @@ class Pushfleet(Cluster):
     def members(self, group: str) -> int:
         return len(self.call("GET", f"/v1/groups/{group}/members?n=1000")["members"])
 
-    def history(self, user: str) -> int:
-        return len(self.call("GET", f"/v1/users/{user}/messages")["messages"])
+    def position(self) -> str:
+        """Returns the parameter with which a history includes all messages so far."""
+        return f"&including={self.send({'user': self.group, 'class': 'stored', 'data': 1})['seq']}"
+
+    def history(self, user: str, position: str) -> int:
+        return len(self.call("GET", f"/v1/users/{user}/messages?after=0{position}")["messages"])
 
     def is_online(self, user: str) -> bool:
-        return bool(self.call("GET", "/v1/users/" + user)["online"])
+        return bool(self.call("POST", "/v1/online", {"users": [user]})["online"])
 
 
 class Centrifugo(Cluster):
@@ -184,7 +188,10 @@ class Centrifugo(Cluster):
     def members(self, group: str) -> int:
         return len(self.call("POST", "/api/presence", {"channel": group})["result"]["presence"])
 
-    def history(self, user: str) -> int:
+    def position(self) -> str:
+        return ""
+
+    def history(self, user: str, _position: str) -> int:
         return len(self.call("POST", "/api/history", {"channel": "user:" + user, "limit": 64})["result"]["publications"])
 
     def is_online(self, user: str) -> bool:

@@ -127,10 +127,11 @@ def online_queries(cluster: Either, size: int) -> None:
     cluster.time_calls(cluster.is_online, cluster.random.choices(users, k=2000))
 
 
-def histories(cluster: Either, size: int) -> None:
+def histories(cluster: Either, size: int, with_position: bool) -> None:
     users = cluster.names(size // 20)
     in_batches(cluster, messages_to(cluster, 20 * users, STORED))()
-    cluster.time_calls(lambda user: cluster.history(user) == 20, cluster.random.choices(users, k=2000))
+    position = cluster.position() if with_position else ""
+    cluster.time_calls(lambda user: cluster.history(user, position) == 20, cluster.random.choices(users, k=2000))
 
 
 def per_message(cluster: Pushfleet, size: int, fields: Message, request: Callable[[Message], tuple[Any, ...]]) -> None:
@@ -240,7 +241,8 @@ ROWS = [
     Row("A room's whole member list", 90, member_list, peer=True),
     Row("A page of 100 members", 500, member_pages),
     Row("Online query", 500, online_queries, peer=True),
-    Row("History of 20 messages", 2_000, histories, peer=True),
+    Row("History of 20 messages", 2_000, partial(histories, with_position=False), peer=True),
+    Row("History of 20 messages, with a position", 2_000, partial(histories, with_position=True), peer=True),
     Row("Lookup of a message", 5_000, partial(per_message, fields={}, request=lambda m: ("GET", "/v1/messages/" + m["id"]))),
     Row("Deleting a stored message", 2_000, partial(per_message, fields=STORED, request=lambda m: ("POST", "/v1/delete", {"user": m["user"], "id": m["id"]}))),
     Row("Erasure, per user", 100, erasure),
