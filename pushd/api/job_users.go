@@ -3,6 +3,7 @@ package api
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"iter"
 
 	"github.com/pushfleet/pushfleet/internal/api/badjson"
@@ -26,8 +27,9 @@ func partsOf(list userList) iter.Seq2[[]string, error] {
 		for part := []string{}; ; part = part[:0] {
 			for len(part) < usersPerPart && d.More() {
 				var user string
-				if err := d.Decode(&user); err != nil {
-					yield(nil, message.BadField("in users, %.200s", badjson.Explain(err)))
+				if wrong, ok := errors.AsType[*json.UnmarshalTypeError](d.Decode(&user)); ok { // the list is valid JSON
+					wrong.Field = "users"
+					yield(nil, message.BadField("%.200s", badjson.Explain(wrong)))
 					return
 				}
 				part = append(part, user)
