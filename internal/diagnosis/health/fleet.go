@@ -11,6 +11,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/diagnosis/timeline"
+	"github.com/pushfleet/pushfleet/internal/security/redact"
 	"github.com/pushfleet/pushfleet/internal/text/units"
 )
 
@@ -411,7 +412,11 @@ func differences(v *View) (all []Difference) {
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		d := Difference{name, map[string][]string{}}
 		for _, s := range nodes {
-			d.Nodes[s.Settings[name]] = append(d.Nodes[s.Settings[name]], s.Node)
+			value := s.Settings[name]
+			if strings.Contains(value, "://") { // a node of release 0.9.0 shows the path
+				value = redact.Webhook(value)
+			}
+			d.Nodes[value] = append(d.Nodes[value], s.Node)
 		}
 		own := func(s *pushdapi.Stats) bool { return s.Settings[name] != "" && !slices.Contains(s.FleetSettings, name) }
 		if len(d.Nodes) > 1 && slices.ContainsFunc(nodes, own) {

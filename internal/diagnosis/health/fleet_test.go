@@ -119,6 +119,12 @@ func TestFleetRules(t *testing.T) {
 	f("warning settings_differ[gw-1]", "--auth", func(v *View) { delete(v.Nodes[0].Stats.Settings, "--auth") })
 	f("ok", "", func(v *View) { v.Nodes[0].Stats.Settings = nil })
 	f("ok", "", func(v *View) {
+		for i := range v.Nodes {
+			v.Nodes[i].Stats.Settings["--events-url"] = "https://shop/xxxxx-2bb8"
+		}
+		v.Nodes[0].Stats.Settings["--events-url"] = "https://shop/secret"
+	})
+	f("ok", "", func(v *View) {
 		v.Nodes[2].Stats.Settings["--auth-jwt-issuer"], v.Nodes[2].Stats.FleetSettings = "shop", []string{"--auth-jwt-issuer"}
 	})
 	f("critical second_fleet[]", "gw-9 (10.0.0.9)", func(v *View) { v.Keepers[1].Status.FormerRunning = []string{"gw-9 (10.0.0.9)"} })

@@ -74,8 +74,10 @@ func Text(s string) string {
 // webPath finds the path of each web address in a list that URL has masked.
 var webPath = regexp.MustCompile(`(?i)(https?://[^/?\s]*/)([^?\s]+?)([?\s]|,[\w.-]*=?\w+://|$)`)
 
+var maskedPath = regexp.MustCompile(`^` + Mask + `-[0-9a-f]{4}$`)
+
 // Webhook is like URL, and also masks the path, where many services put a webhook's secret. Four digits of the path's
-// hash tell two webhooks apart.
+// hash tell two webhooks apart. A path that is masked already stays.
 func Webhook(s string) string {
 	var out strings.Builder
 	for s = URL(s); ; {
@@ -83,8 +85,11 @@ func Webhook(s string) string {
 		if at == nil {
 			return out.String() + s
 		}
-		sum := sha256.Sum256([]byte(s[at[4]:at[5]]))
-		fmt.Fprintf(&out, "%s%s-%x", s[:at[4]], Mask, sum[:2])
+		path := s[at[4]:at[5]]
+		if sum := sha256.Sum256([]byte(path)); !maskedPath.MatchString(path) {
+			path = fmt.Sprintf("%s-%x", Mask, sum[:2])
+		}
+		out.WriteString(s[:at[4]] + path)
 		s = s[at[5]:]
 	}
 }

@@ -47,7 +47,7 @@ func TestWebhookHidesThePath(t *testing.T) {
 		"HTTPS://u:secret@a/secret?secret":        "HTTPS://u:xxxxx@a/xxxxx-2bb8?xxxxx",
 		"shop=http://a/secret,chat=http://b/se,t": "shop=http://a/xxxxx-2bb8,chat=http://b/xxxxx-8873",
 	} {
-		if got := Webhook(in); got != want {
+		if got := Webhook(in); got != want || strings.Count(Webhook(got), "-2bb8") != strings.Count(got, "-2bb8") {
 			t.Errorf("%s: %s, want %s", in, got, want)
 		}
 	}
