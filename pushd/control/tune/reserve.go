@@ -27,14 +27,17 @@ func scale(percent int, live, scanned uint64) int {
 	return min(percent, int(100*reserve/max(1, live))/percentStep*percentStep+percentStep)
 }
 
+// afterCollection calls f once, after the next collection.
+func afterCollection(f func()) { runtime.AddCleanup(new([64]byte), func(f func()) { f() }, f) }
+
 // turnAfterCollections has the percentage set again after each collection, until Close.
 func (t *Tuner) turnAfterCollections() {
-	runtime.AddCleanup(new([64]byte), func(t *Tuner) {
+	t.gc.after(func() {
 		select {
 		case <-t.stop:
 		default:
 			t.turn()
 			t.turnAfterCollections()
 		}
-	}, t)
+	})
 }

@@ -54,6 +54,7 @@ type collector struct {
 	setLimit   func(int64) int64
 	heap       func() int64          // bytes of objects
 	scale      func(percent int) int // see ScaledPercent
+	after      func(func())          // see afterCollection
 }
 
 // unset is no percentage and no limit that anybody could ask for.
@@ -65,7 +66,7 @@ const percentOff = -1
 // New makes a Tuner.
 func New(c Config) *Tuner {
 	return &Tuner{c: c, turned: make(chan struct{}, 1), stop: make(chan struct{}), percent: unset, limit: unset,
-		gc: collector{debug.SetGCPercent, debug.SetMemoryLimit, heapBytes, ScaledPercent}}
+		gc: collector{debug.SetGCPercent, debug.SetMemoryLimit, heapBytes, ScaledPercent, afterCollection}}
 }
 
 // TurnLevel has log.level set v, now and when it changes. Call it before Start.

@@ -32,6 +32,7 @@ func newFake(t *testing.T) *fake {
 	f.TurnLevel(&f.level)
 	f.gc = collector{
 		scale:      func(percent int) int { return percent },
+		after:      func(func()) {},
 		setPercent: func(n int) int { f.told = append(f.told, fmt.Sprint("percent ", n)); return 0 },
 		setLimit:   func(n int64) int64 { f.told = append(f.told, fmt.Sprint("limit ", n)); return 0 },
 		heap:       f.heap.Load,
