@@ -17,12 +17,16 @@ type filler struct {
 	last         Message             // the newest message from the history
 	needsGap     bool                // the history cannot supply all missed messages
 	done         bool
+	deletions    map[Deletion]bool // from the history
 }
 
 // fillMissed wraps the handlers of a new subscription that is behind.
 func (s *Subscription) fillMissed(after uint64, needsGap bool) {
-	f := &filler{subscription: s, options: s.options, after: after, needsGap: needsGap}
+	f := &filler{subscription: s, options: s.options, after: after, needsGap: needsGap, deletions: map[Deletion]bool{}}
 	s.options.OnMessage, s.options.OnGap = f.message, f.gap
+	if s.options.OnDelete != nil {
+		s.options.OnDelete = f.delete
+	}
 }
 
 // checkMissed omits the first gap of a new subscription if the group has no stored messages after a position.
@@ -52,6 +56,14 @@ func (f *filler) message(ctx context.Context, m Message) error {
 		return nil
 	}
 	return f.options.OnMessage(ctx, m)
+}
+
+// delete skips a repeat, which would remove the later lines that the fill has delivered.
+func (f *filler) delete(ctx context.Context, d Deletion) error {
+	if f.deletions[d] {
+		return nil
+	}
+	return f.options.OnDelete(ctx, d)
 }
 
 func (f *filler) gap(ctx context.Context, gap Gap) error {
@@ -89,7 +101,9 @@ func (f *filler) fill(ctx context.Context) error {
 				}
 			}
 			f.after = entry.Seq
-			if !entry.Replaced && !entry.isDeletion() {
+			if entry.isDeletion() {
+				f.deletions[entry.deletion(entry.Message)] = true
+			} else if !entry.Replaced {
 				f.last = entry.Message
 			}
 		}

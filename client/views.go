@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -41,7 +42,7 @@ func (d delivered) restoredBefore(line StoredMessage) bool {
 // mergeHistory wraps the handlers of a new subscription, and schedules a gap, which starts the first read.
 func (s *Subscription) mergeHistory(needsGap bool) {
 	s.merger = &merger{subscription: s, options: s.options, needsGap: needsGap}
-	s.options.OnMessage, s.options.OnDelete, s.options.OnGap = s.merger.deliver, s.merger.delete, nil
+	s.options.OnMessage, s.options.OnDelete, s.options.OnGap = s.merger.deliver, s.merger.deleteLive, nil
 	s.behind = true
 	s.stored = historyPosition + "0" // until the history is handled, resuming from Pos gives a gap
 }
@@ -56,10 +57,16 @@ func (m *merger) find(id string, seq uint64) *delivered {
 	return nil
 }
 
-// isRecent is false for a new message that has the ID of a deleted one.
+// isRecent is false for a stored message that has the ID of an earlier message, and so a later time.
 func (m *merger) isRecent(message Message) bool {
 	d := m.find(message.ID, message.StoreSeq)
-	return d != nil && (message.ID != "" || message.StoreSeq != 0) && (d.deleted == 0 || message.Time != 0 && message.Time <= d.deleted)
+	switch {
+	case d == nil || message.ID == "" && message.StoreSeq == 0:
+		return false
+	case message.Time != 0:
+		return message.Time <= cmp.Or(d.deleted, d.time)
+	}
+	return d.deleted == 0 && (message.StoreSeq == 0) == (d.seq == 0)
 }
 
 func (m *merger) advance(to delivered) {
@@ -93,6 +100,24 @@ func (m *merger) delete(ctx context.Context, d Deletion) error {
 	}
 	m.note(delivered{id: d.ID, seq: d.StoreSeq, time: d.Time, deleted: d.Upto})
 	return nil
+}
+
+// deleteLive takes a deletion from the connection, which can be behind the history. If a deletion of all messages comes
+// after later lines, its handler may remove those too, so they are delivered again.
+func (m *merger) deleteLive(ctx context.Context, d Deletion) error {
+	if known := m.find(d.ID, d.StoreSeq); known != nil && d.Upto <= max(known.deleted, known.time-1) {
+		return nil
+	}
+	before := *m
+	if err := m.delete(ctx, d); err != nil || !d.All || m.newest.time <= d.Upto {
+		return err
+	}
+	m.recent, m.complete, m.newest = []delivered{{deleted: d.Upto}}, delivered{}, delivered{}
+	err := m.catchUp(ctx, frame{After: "deletion"}) // like a gap that concerns only stored messages
+	if err != nil { // the next attempt begins anew
+		*m = before
+	}
+	return err
 }
 
 // deliverEntry skips the edits and deletions that the subscription has had, because a fill reads them again.

@@ -7,8 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/pushfleet/pushfleet/client"
 	"github.com/pushfleet/pushfleet/client/backend"
@@ -96,5 +98,53 @@ func TestARoomBeginsWithItsNewestLinesAndFollowsChanges(t *testing.T) {
 	_, err = p.Send(t.Context(), publish.Message{Group: "room", ID: "b", Replace: true, Data: 1})
 	if refusal, ok := errors.AsType[*publish.Error](err); !ok || refusal.Code != "not_found" {
 		t.Errorf("the edit of a deleted message: %v", err)
+	}
+}
+
+func TestRestartAfterADeletionOfAllKeepsTheLaterLines(t *testing.T) {
+	for _, newest := range []int{0, 30} {
+		n := testnode.Start(t, func(c *testnode.Config) { c.Fleet.Inbox, c.Knobs["groups.history"] = 1, "room" })
+		p, api := publish.New([]string{"http://" + n.PrivateAddr()}, publish.Options{}), backend.NewAPI("http://"+n.PrivateAddr(), publish.Options{})
+		var seen calls
+		say := func(id string) {
+			if _, err := p.Send(t.Context(), publish.Message{Group: "room", Class: "stored", ID: id, Data: 0}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		// since returns the lines that follow the last deletion, once it has come and they include one.
+		since := func(deletions int, id string) (lines []string) {
+			until(t, id, func() bool {
+				seen.mu.Lock()
+				defer seen.mu.Unlock()
+				parts := strings.Split(strings.Join(seen.seen, " "), "-")
+				lines = strings.Fields(parts[len(parts)-1])
+				return len(parts) > deletions && slices.Contains(lines, id)
+			})
+			return lines
+		}
+		open := func(pos, roomPos string) (*client.Client, *client.Subscription) {
+			c := client.New("http://"+n.Client()+"/connect?user=ann", client.Options{Pos: pos})
+			room := c.Subscribe("room", seen.handlers(client.SubscriptionOptions{Newest: newest, Pos: roomPos}))
+			run(t, c)
+			return c, room
+		}
+		c, room := open("", "")
+		until(t, "a position", func() bool { return room.Pos() != "" && !strings.HasPrefix(room.Pos(), "~") })
+		say("a")
+		since(0, "a")
+		pos, roomPos := c.Pos(), room.Pos()
+		room.Close()
+		if _, err := api.Delete(t.Context(), backend.Deletion{Group: "room", All: true}); err != nil {
+			t.Fatal(err)
+		}
+		deleted := time.Now()
+		until(t, "a later millisecond", func() bool { return time.Since(deleted) > time.Millisecond })
+		say("b")
+		open(pos, roomPos)
+		since(1, "b")
+		say("c")
+		if lines := since(1, "c"); !slices.Contains(lines, "b") {
+			t.Errorf("with Newest %d, the calls are %q", newest, seen.seen)
+		}
 	}
 }

@@ -52,7 +52,7 @@ export interface RoomOptions extends SubscriptionOptions {
 
 /** Stored messages of a group, oldest first. */
 export interface HistoryPage {
-  /** `seq` is a message's position in the store. */
+  /** `seq` and `storeSeq` are both a message's position in the store. */
   messages: (Message & { seq: number })[];
   /** Ask again after the last `seq`. For the newest messages, or those `before` a `seq`, ask again before the first. */
   more: boolean;
@@ -453,7 +453,11 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
       close,
       async history(query) {
         await subscription.ready;
-        return read(name, typeof query === "object" ? query : { after: query });
+        const request = typeof query === "object" ? query : { after: query };
+        const unknown = Object.keys(request).find(key => !/^(n|before|after|changes)$/.test(key));
+        if (unknown) throw failure("bad_field", `unknown option ${unknown}: use n, before or after`);
+        const page = await read(name, request);
+        return { ...page, messages: page.messages.map(message => ({ storeSeq: message.seq, ...message })) };
       },
       async publish(event, data, { echo } = {}) {
         const { code, message } = await rooms.ask({ type: "publish", group: name, event, data: data ?? null, echo });

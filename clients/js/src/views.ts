@@ -47,10 +47,21 @@ export class Delivered {
 
   constructor(readonly group: string) {}
 
-  /** A new message can have the ID of a deleted one. */
-  isRecent({ id, storeSeq, time = Infinity }: Message): boolean {
+  /** A stored message can have the ID of an earlier message, and then has a later time. */
+  isRecent({ id, storeSeq, time }: Message): boolean {
     const known = this.#recent.get(id ?? storeSeq ?? "");
-    return !!known && time <= (known.deleted ?? Infinity);
+    return !!known && (time ? time <= (known.deleted ?? known.time ?? 0) : !known.deleted && !storeSeq === !known.storeSeq);
+  }
+
+  /** Forgets all lines if a deletion of all has come after a later line, which its handler may have removed too. */
+  restartAfter({ all, upto }: Deletion): boolean {
+    if (!all || this.#newest.time <= upto) return false;
+    this.#recent.clear();
+    this.#note(0, { deleted: upto });
+    this.#newest = { seq: 0, time: 0 };
+    this.after = this.#time = 0;
+    this.loaded = false;
+    return true;
   }
 
   /** Reports whether the view has a later version than an edit. Two edits can have the same time, and the later one counts. */
@@ -205,7 +216,12 @@ export function withHistory<T extends WithHistory>(subscribe: (handlers: Subscri
     },
     async onDelete(deletion) {
       await ready.catch(() => undefined);
-      return stopped() ? unhandled : remove(deletion);
+      if (stopped()) return unhandled;
+      if (delivered.hasChange({ ...deletion, type: "deleted" } as Stored)) return;
+      await remove(deletion);
+      if (!delivered.restartAfter(deletion)) return;
+      current = false;
+      return turn(load);
     },
     onGap: gap => turn(() => fill(gap)).then(() => stopped() ? unhandled : undefined),
   });
@@ -254,7 +270,8 @@ function readInTime(read: () => Promise<Page>): Promise<Page | undefined> {
 /** Subscribes with handlers that first get the missed stored messages, or a gap if the history cannot supply them. */
 export function withMissed<T extends Subscription>(subscribe: (handlers: SubscriptionOptions) => T, options: SubscriptionOptions, disconnected: () => boolean, missed: Missed): T {
   let started = false, complete = false, closed = false, after = missed.after, last: Stored | undefined;
-  const failed = new Set<number>();
+  const failed = new Set<number>(), deletions = new Set<string>(); // that the fill has delivered
+  const keyOf = ({ id, storeSeq, upto }: Partial<Deletion>): string => `${upto} ${id ?? storeSeq}`;
   const stopped = (): boolean => closed || disconnected();
 
   async function fill(): Promise<void> {
@@ -269,6 +286,7 @@ export function withMissed<T extends Subscription>(subscribe: (handlers: Subscri
         try {
           if (message.type) await options.onDelete?.(handled(message) as Deletion);
           else if (!missed.isOwn(message)) await options.onMessage?.(handled(message));
+          if (message.type) deletions.add(keyOf(handled(message)));
         } catch (error) {
           failed.add(message.seq);
           rethrow(error);
@@ -287,7 +305,7 @@ export function withMissed<T extends Subscription>(subscribe: (handlers: Subscri
   const isRepeat = ({ storeSeq, time = 0, replaced }: Message): boolean => !replaced && !!last && !!storeSeq && storeSeq <= last.seq && !failed.has(storeSeq) && time <= (last.time ?? 0);
   const room = subscribe({
     onMessage: message => afterFill(() => isRepeat(message) || (options.onMessage ? options.onMessage(message) : unhandled)),
-    onDelete: deletion => afterFill(() => options.onDelete?.(deletion)),
+    onDelete: deletion => afterFill(() => deletions.has(keyOf(deletion)) || options.onDelete?.(deletion)),
     onGap: gap => afterFill(() => complete && (gap as Frame).onlyStored ? undefined : options.onGap?.(gap)),
   });
   return {

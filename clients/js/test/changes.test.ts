@@ -74,3 +74,44 @@ test("a view ends with the latest changes, however fills and live frames cross",
   await live.onMessage?.(edit(7));
   assert.deepEqual(seen, ["a", "a=3", "-b", "b", "a=7"]);
 });
+
+for (const history of [30, undefined]) {
+  test(`a reload after a deletion of all lines keeps the later ones (history: ${history})`, needsNode, async t => {
+    const node = await Pushd.start(t, "--inbox", "1", "--knob", "groups.history=room");
+    const sender = publisher(`http://${node.private}`), api = serverApi(`http://${node.private}`), lines = new Set<unknown>();
+    const say = (id: string): Promise<unknown> => sender.send({ group: "room", class: "stored", id, data: 0 });
+    const open = (pos?: string, roomPos?: string) => {
+      const push = connect(`http://${node.clients}/connect?user=ann`, { WebSocket, pos });
+      t.after(push.close);
+      return { push, room: push.subscribe("room", { history, pos: roomPos, onMessage: m => lines.add(m.id), onDelete: () => { lines.clear(); } }) };
+    };
+    const { push, room } = open();
+    await room.ready;
+    await say("a");
+    await until("the first line", () => lines.has("a"));
+    const saved = [push.pos, room.pos] as const;
+    push.close();
+    await api.delete({ group: "room", all: true });
+    await until("a later millisecond", (then => () => Date.now() > then + 1)(Date.now()));
+    await say("b");
+    const again = open(...saved).room;
+    await until("the missed line", () => lines.has("b"));
+    await say("c");
+    await until("the live line", () => lines.has("c"));
+    assert.deepEqual([...lines].sort(), ["b", "c"]);
+    const page = await again.history({ n: 1 });
+    assert.deepEqual((await again.history({ before: page.messages[0]!.storeSeq })).messages.map(m => m.id), ["b"]);
+  });
+}
+
+test("a stored message can have the ID of an earlier message", async () => {
+  const seen: unknown[] = [];
+  let live: SubscriptionOptions = {};
+  const subscribe = (handlers: SubscriptionOptions) => {
+    live = handlers;
+    return { ready: Promise.resolve(), pos: "", close: () => undefined, history: () => Promise.resolve({ messages: [], more: false, missed: false }) };
+  };
+  await withHistory(subscribe, { onMessage: m => seen.push(m.data), history: 30 }, () => false, () => false).ready;
+  for (const m of [{ data: 1 }, { data: 1 }, { storeSeq: 2, time: 2, data: 2 }, { storeSeq: 2, time: 2, data: 2 }, { storeSeq: 3, time: 3, data: 3 }]) await live.onMessage?.({ id: "a", ...m });
+  assert.deepEqual(seen, [1, 2, 3]);
+});
