@@ -55,8 +55,8 @@ func checkOnlineQuery(g *access.Grant, users []string) error {
 		return message.BadField(`give at most %d users, as in {"users":["ann"]}`, pushdapi.OnlineUsersMax)
 	}
 	for _, user := range users {
-		if !push.GoodName(user, push.UserIDMax) {
-			return message.BadField("%.40q is not the name of a user, which has 1 to %d bytes and no control characters", user, push.UserIDMax)
+		if !push.GoodName(user, push.UserIDMax) || push.LooksLikePattern(user) {
+			return message.BadField("%.40q is not the name of one user, which has 1 to %d bytes, and is no pattern", user, push.UserIDMax)
 		}
 		if err := g.NeedUser(user); err != nil {
 			return err

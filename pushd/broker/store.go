@@ -2,6 +2,7 @@ package broker
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -53,6 +54,9 @@ func (b *batch) store(s *message.Message, user *message.Text) {
 	}
 	b.scratch = s.AppendTail(b.scratch[:0], user)
 	w := store.Write{Group: user == nil, To: s.Group.Val, ID: s.ID.Val, Data: b.scratch, Stamp: b.stamp(s), Ticket: b.receipt.ID()}
+	if s.Chunk.IsWhole { // it is no duplicate of a placeholder with its ID
+		w.ID = slices.Concat(w.ID, []byte("\x00answer"))
+	}
 	if user != nil {
 		w.To = user.Val
 		if t := b.p.trace.Load(); t != nil {

@@ -8,7 +8,7 @@ import (
 )
 
 // Chunk has the fields of a message that is part of a streamed answer. It is zero for all other messages, except
-// that a finished answer keeps Incomplete.
+// that a finished answer has IsWhole, and keeps Incomplete.
 type Chunk struct {
 	Number     uint32 // from 1; a publisher may leave it 0
 	Append     bool   // the data continues the text; without it, a frame has the text from its start
@@ -21,6 +21,7 @@ type Chunk struct {
 	Abandoned  bool  // a node has ended the answer, because no chunk came
 	Deleted    bool  // a node has ended the answer, because a back end has deleted it
 	Everywhere bool  // the chunk also tells the nodes without members that the answer is open, or has ended
+	IsWhole    bool  // the message is a finished answer; only the node that publishes it knows that
 	Began      int64 // when the first chunk was accepted, in µs since 1970
 }
 

@@ -225,3 +225,17 @@ func TestADeletionEndsAnOpenAnswer(t *testing.T) {
 		}
 	}
 }
+
+func TestAnAnswerIsNoDuplicateOfItsPlaceholder(t *testing.T) {
+	t.Parallel()
+	n := testnode.Start(t, withInbox)
+	waitUntilStored(t, n)
+	publishText(t, n, pushdapi.Send{Group: "chat", Class: "stored", ID: "a1"}, "thinking")
+	answer := lastChunkOf("a1", 1, "the answer")
+	answer.Class = "stored"
+	sendChunk(t, n, answer, "")
+	sendChunk(t, n, answer, "")
+	if got := chatHistory(t, n); strings.Count(got, "the answer") != 1 {
+		t.Errorf("the history is %s", got)
+	}
+}

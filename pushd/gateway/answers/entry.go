@@ -152,7 +152,7 @@ func (t *Table) Take(m, frame *message.Message) (finished *message.Message, ok b
 // finished returns the one message that an ended answer becomes.
 func (a *answer) finished() *message.Message {
 	m := a.message(a.Text)
-	m.TTL, m.Chunk.Incomplete = a.TTL, a.Incomplete
+	m.TTL, m.Chunk.Incomplete, m.Chunk.IsWhole = a.TTL, a.Incomplete, true
 	if a.Stored {
 		m.Class = push.ClassStored
 	}
