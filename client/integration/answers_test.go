@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"slices"
 	"strings"
 	"sync/atomic"
 	"testing"
@@ -75,6 +76,52 @@ func TestAStreamedAnswerSurvivesRetries(t *testing.T) {
 	}
 	for _, seen := range []*calls{late, sharing} {
 		seen.expect(t, "haha false false", "hahaü false false", "hahaü true true", "a1")
+	}
+}
+
+func TestACancelledAnswerEndsAsIncomplete(t *testing.T) {
+	n := testnode.Start(t, func(*testnode.Config) {})
+	c := client.New("http://"+n.Client()+"/connect?user=ann", client.Options{})
+	run(t, c)
+	var seen calls
+	if err := c.Subscribe("room", seen.ofAnswers()).Ready(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	answer := publish.New([]string{"http://" + n.PrivateAddr()}, publish.Options{}).Answer(publish.Message{Group: "room"})
+	if err := answer.Append(t.Context(), "half"); err != nil {
+		t.Fatal(err)
+	}
+	seen.expect(t, "half false false")
+	if _, err := answer.Cancel(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	seen.expect(t, "half false false", "half true true", answer.ID())
+}
+
+func TestABackEndReadsUsers(t *testing.T) {
+	n := testnode.Start(t, func(c *testnode.Config) { c.Fleet.Inbox = 1 })
+	p, api := publish.New([]string{"http://" + n.PrivateAddr()}, publish.Options{}), backend.NewAPI("http://"+n.PrivateAddr(), publish.Options{})
+	for _, id := range []string{"a", "b", "c"} {
+		if _, err := p.Send(t.Context(), publish.Message{User: "bob", Class: "stored", ID: id, Data: 0}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	newest, err := api.UserMessagesBefore(t.Context(), "bob", 0, 2)
+	if err != nil || len(newest.Messages) != 2 || newest.Messages[0].ID != "b" || newest.Messages[1].ID != "c" || !newest.More {
+		t.Fatalf("the newest are %+v, %v", newest, err)
+	}
+	older, err := api.UserMessagesBefore(t.Context(), "bob", newest.Messages[0].Seq, 2)
+	if err != nil || len(older.Messages) != 1 || older.Messages[0].ID != "a" || older.More {
+		t.Errorf("the older ones are %+v, %v", older, err)
+	}
+
+	c := client.New("http://"+n.Client()+"/connect?user=ann", client.Options{})
+	run(t, c)
+	if err := c.Subscribe("room", client.SubscriptionOptions{}).Ready(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if online, err := api.Online(t.Context(), "bob", "ann"); err != nil || !slices.Equal(online.Users, []string{"ann"}) {
+		t.Errorf("online are %+v, %v", online, err)
 	}
 }
 
