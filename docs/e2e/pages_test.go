@@ -51,7 +51,6 @@ var assumptions = map[string]assumed{
 		"--domain push.example.com", "${PEBBLE_FLAGS:?}", "push.example.com", testacme.Domain, "curl ", "curl $CURL_FLAGS ",
 		"init --restore", "init --drill --restore", // the next page needs the old fleet
 	}},
-	"recovery.md": {replace: []string{"/run/keeper/keeper.sock", "/run/pushd/keeper.sock"}},
 	"load.md":     {replace: []string{"pushd --advertise", "pushd --node-name gw-1 --advertise"}},
 	"upgrades.md": {node: gw1, prepare: connect("user=alice")},
 	"sizing.md": {replace: []string{
@@ -103,7 +102,7 @@ var assumptions = map[string]assumed{
 	},
 	"remote-access.md": {
 		prepare: shell(newCertificate + "-keyout gw-1.key -out gw-1.pem && cp gw-1.pem ca.pem"),
-		replace: []string{"curl ", "curl --resolve gw-1.example:7403:127.0.0.1 "},
+		replace: []string{"curl ", "curl --resolve gw-1.example:7403:127.0.0.1 ", "/run/keeper/keeper.sock", "/run/pushd/keeper.sock"},
 	},
 	"tokens.md": {prepare: shell(newTokenKey), replace: []string{"https://login.example/jwks.json", "keys.json"}},
 	"tls.md": {
@@ -190,7 +189,7 @@ func isSequel(name string) bool {
 
 // manualPages returns the paths of the pages with commands for users, without the generated reference.
 func manualPages(t *testing.T) []string {
-	pages := []string{"../../README.md", "../../clients/js/README.md", "../reference/recovery.md"}
+	pages := []string{"../../README.md", "../../clients/js/README.md"}
 	for _, folder := range []string{".", "concepts", "guides", "internals", "protocol"} {
 		found, err := filepath.Glob(filepath.Join("..", folder, "*.md"))
 		if err != nil || len(found) == 0 {
