@@ -114,7 +114,7 @@ func (m *merger) deleteLive(ctx context.Context, d Deletion) error {
 	}
 	m.recent, m.complete, m.newest = []delivered{{deleted: d.Upto}}, delivered{}, delivered{}
 	err := m.catchUp(ctx, frame{After: "deletion"}) // like a gap that concerns only stored messages
-	if err != nil { // the next attempt begins anew
+	if err != nil {                                 // the next attempt begins anew
 		*m = before
 	}
 	return err
