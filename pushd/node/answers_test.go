@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
@@ -237,5 +238,30 @@ func TestAnAnswerIsNoDuplicateOfItsPlaceholder(t *testing.T) {
 	sendChunk(t, n, answer, "")
 	if got := chatHistory(t, n); strings.Count(got, "the answer") != 1 {
 		t.Errorf("the history is %s", got)
+	}
+}
+
+func TestAnEditWithholdsTheChunksOfAnAnswer(t *testing.T) {
+	t.Parallel()
+	n := testnode.Start(t, withInbox)
+	waitUntilStored(t, n)
+	away := read(t, n, "user=ann&group=chat&resume=1", 0)
+	publishText(t, n, pushdapi.Send{Group: "chat"}, "before")
+	away.skipTo("before")
+	var seen struct{ Pos string }
+	if err := json.Unmarshal(away.body.Bytes(), &seen); err != nil || seen.Pos == "" {
+		t.Fatal(away.body.Text(), err)
+	}
+	for id, text := range map[string]string{"edited": "secret", "other": "harmless"} {
+		first := chunkOf(id, 1, text)
+		first.Class = "stored"
+		sendChunk(t, n, first, "")
+		sendChunk(t, n, lastChunkOf(id, 2, text), "")
+	}
+	time.Sleep(2 * time.Millisecond) // an edit covers the earlier milliseconds
+	publishText(t, n, pushdapi.Send{Group: "chat", ID: "edited", Replace: true}, "redacted")
+	frames := read(t, n, "user=ann&group=chat&resume=1&last="+seen.Pos, 0).skipTo("redacted")
+	if strings.Contains(frames, "secret") || !strings.Contains(frames, `"chunk":1,"data":"harmless"`) {
+		t.Errorf("the returning member has got\n%s", frames)
 	}
 }

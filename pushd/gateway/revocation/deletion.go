@@ -159,7 +159,7 @@ func (r *Record) HidesTail(tail []byte, at int64) bool {
 	}
 	f := deletion.FieldsOf(tail)
 	if len(f.Group) > 0 {
-		return r.deletedAt(true, f.Group, &f, at) != 0
+		return r.deletedAt(true, f.Group, &f, at) != 0 || f.Chunk && r.isChunkOfEdited(&f, at)
 	}
 	if len(f.User) > 0 {
 		return r.deletedAt(false, f.User, &f, at) != 0

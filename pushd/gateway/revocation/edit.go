@@ -45,3 +45,15 @@ func (r *Record) isReplaced(m *store.Message) bool {
 	e, _ := r.find(store.Hash(m.To), string(m.To), versionsSubject(m.Group, identity))
 	return max(1, m.Time) <= e.Stamp/1000
 }
+
+// isChunkOfEdited reports whether a chunk from the time at is part of an answer that has since been edited.
+func (r *Record) isChunkOfEdited(f *deletion.Fields, at int64) bool {
+	const slack = 60_000 // ms by which the stored answer can seem older than its chunks
+	prefix := versionsPrefix(true)
+	for e := range r.from(store.Hash(f.Group), prefix+strconv.FormatInt(at-slack, 10), prefix) {
+		if id, _ := e.editedID(); id == string(f.ID) && e.User == string(f.Group) && at <= e.Stamp/1000 {
+			return true
+		}
+	}
+	return false
+}

@@ -12,6 +12,7 @@ type Fields struct {
 	Data                         []byte // with the brace that ends the frame
 	Retained                     bool
 	AckTimeout                   bool
+	Chunk                        bool // of a streamed answer
 
 	Replaced bool // the message is an edit, and has the next two fields of its first version
 	Time     int64
@@ -42,6 +43,8 @@ func FieldsOf(tail []byte) (f Fields) {
 			f.From = unquote(value)
 		case `"event"`:
 			f.Event = unquote(value)
+		case `"chunk"`:
+			f.Chunk = true
 		case `"replaced"`:
 			f.Replaced = true
 		case `"time"`:
