@@ -12,7 +12,6 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
@@ -258,7 +257,6 @@ func TestAnEditWithholdsTheChunksOfAnAnswer(t *testing.T) {
 		sendChunk(t, n, first, "")
 		sendChunk(t, n, lastChunkOf(id, 2, text), "")
 	}
-	time.Sleep(2 * time.Millisecond) // an edit covers the earlier milliseconds
 	publishText(t, n, pushdapi.Send{Group: "chat", ID: "edited", Replace: true}, "redacted")
 	frames := read(t, n, "user=ann&group=chat&resume=1&last="+seen.Pos, 0).skipTo("redacted")
 	if strings.Contains(frames, "secret") || !strings.Contains(frames, `"chunk":1,"data":"harmless"`) {

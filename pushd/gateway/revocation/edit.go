@@ -51,7 +51,7 @@ func (r *Record) isChunkOfEdited(f *deletion.Fields, at int64) bool {
 	const slack = 60_000 // ms by which the stored answer can seem older than its chunks
 	prefix := versionsPrefix(true)
 	for e := range r.from(store.Hash(f.Group), prefix+strconv.FormatInt(at-slack, 10), prefix) {
-		if id, _ := e.editedID(); id == string(f.ID) && e.User == string(f.Group) && at <= e.Stamp/1000 {
+		if id, _ := e.editedID(); id == string(f.ID) && e.User == string(f.Group) && at <= (e.Stamp+1)/1000 { // the time of the edit
 			return true
 		}
 	}
