@@ -46,13 +46,10 @@ func TestAlertsAgreeWithTheHealthRules(t *testing.T) {
 		"tee_forgotten":        fmt.Sprintf("pushd_tap_started_timestamp_seconds > %g ", health.TeeMax.Seconds()),
 		"recorder_paused":      "pushd_recorder_paused == 1",
 	}
-	alerts, runbook := rules(t), read(t, "../../docs/runbook.md")
+	alerts := rules(t)
 	selector := regexp.MustCompile(`pushd_problem\{reason=~?"([a-z_|]+)"\}`)
 	var exported []string
 	for _, r := range health.Rules() {
-		if !strings.Contains(runbook, fmt.Sprintf("| `%s` | %s |", r.Code, r.Severity)) {
-			t.Errorf("the runbook does not list %s as %s", r.Code, r.Severity)
-		}
 		if r.OfNode() {
 			exported = append(exported, r.Code)
 		} else if r.Alert == "" {

@@ -124,22 +124,40 @@ func (p Policy) String() string { return name(PolicyNames, int(p)) }
 type DropReason uint8
 
 // The drop reasons. DropNone means delivered to the queue or the socket.
+// "make gen-docs" copies their comments into docs/protocol/codes.md.
 const (
-	DropNone        DropReason = iota
-	DropOverflow               // the connection's queue was full
-	DropCoalesced              // replaced by a newer message with the same key
-	DropTTL                    // its time to live ended in the queue
-	DropMemory                 // the node's message memory was used up
-	DropInboxFull              // the owning loop's inbox was full
-	DropDuplicate              // same id to the same user within the dedup window
-	DropClosed                 // the connection closed with the message in its queue
-	DropDisconnect             // it filled the queue and the policy is disconnect
-	DropOversize               // larger than message.bytes_max
-	DropDraining               // the node is stopping
-	DropGone                   // the connection ended between routing and delivery
-	DropStore                  // the inbox did not take it
-	DropLinkFull               // too much waits for another node of the fleet
-	DropUnreachable            // a node of the fleet that has, or may have, the receiver does not answer
+	DropNone DropReason = iota
+	// The connection's queue was full.
+	DropOverflow
+	// A newer message with the same `key` replaced this one.
+	DropCoalesced
+	// The message waited longer than its `ttl`.
+	DropTTL
+	// The node's message memory is exhausted.
+	DropMemory
+	// An event loop's queue was full because the node is overloaded. Despite its name, this reason is unrelated to the message
+	// store.
+	DropInboxFull
+	// A message with the same `id` was already sent. Or a node has sent the message again after a failure, and the recipient
+	// already had it.
+	DropDuplicate
+	// The connection closed while the message was queued.
+	DropClosed
+	// The message did not fit into a queue whose policy is `disconnect`.
+	DropDisconnect
+	// The message exceeded `message.bytes_max`.
+	DropOversize
+	// The node is stopping.
+	DropDraining
+	// The connection closed after the message was routed, but before it was delivered.
+	DropGone
+	// The message store did not confirm the write.
+	DropStore
+	// The queue to another node was full.
+	DropLinkFull
+	// Another node did not respond. That node either routes the target's messages (its owner) or may have a recipient connected.
+	// The message may still have arrived.
+	DropUnreachable
 	DropReasonCount
 )
 
@@ -157,38 +175,73 @@ func ParseDropReason(s string) (DropReason, error) {
 // the metric label, the API and the text of a close frame.
 type CloseReason uint8
 
-// The close reasons.
+// The close reasons. "make gen-docs" copies their comments into docs/protocol/codes.md.
 const (
-	CloseNone              CloseReason = iota
-	CloseClient                        // the client said goodbye
-	CloseGone                          // end of file or reset without goodbye
-	CloseSlow                          // queue full and the policy is disconnect, or waited longer than slow.wait_max
-	CloseHeartbeat                     // nothing heard for heartbeat.PROTO.timeout
-	CloseHandshakeTimeout              // handshake not finished in time
-	CloseHandshakePressure             // too many unfinished handshakes; the oldest gave way
-	CloseBadRequest                    // not a request that the gateway understands
-	CloseAuth                          // identity missing or refused
-	CloseExpired                       // the token's exp has passed
-	CloseProtocol                      // WebSocket protocol violated
-	CloseUTF8                          // text that is not UTF-8
-	CloseOversize                      // client message larger than read.message_bytes_max
-	CloseReadRate                      // client sent faster than read.rate_max
-	CloseControl                       // control answers unread beyond queue.control_bytes_max
-	CloseKicked                        // by an operator or the server API
-	CloseDrain                         // the node is stopping
-	CloseMaxConns                      // conns.max reached
-	CloseMemory                        // the node's memory budget is used up
-	CloseProxy                         // PROXY header bad or from an untrusted address
-	ClosePollDone                      // a long poll answered and its client left
-	CloseError                         // socket error; see the log at debug
-	CloseShadow                        // the node is a shadow, and this is no client of a tee
-	CloseSessions                      // the user has user.sessions_max connections already
-	CloseTLS                           // the TLS handshake failed, or a record was broken
-	CloseTLSBusy                       // too many clients in line for their TLS handshake
-	CloseAddress                       // its address has conns.address_max connections already
-	CloseDenied                        // its address is in conns.deny, or not in conns.allow
-	CloseAppFull                       // its application has app.NAME.conns_max connections already
-	CloseBusy                          // its login could not be served in time
+	CloseNone CloseReason = iota
+	// The client closed normally.
+	CloseClient
+	// The connection ended with EOF or a reset. The node sends no Close frame.
+	CloseGone
+	// The queue was full and its policy is `disconnect`, or a frame waited longer than `slow.wait_max`.
+	CloseSlow
+	// A WebSocket client sent nothing for `heartbeat.ws.timeout`, or a client on another transport read nothing for
+	// `heartbeat.PROTO.timeout`.
+	CloseHeartbeat
+	// The client did not finish its request in time, and the node aborted the connection. The code is also used if the node could
+	// not fetch the token's signing keys in time (503 `keys`).
+	CloseHandshakeTimeout
+	// The node has too many incomplete requests. The node sends no Close frame.
+	CloseHandshakePressure
+	// The request was malformed (400 or similar).
+	CloseBadRequest
+	// The credentials are missing or malformed (401), or the web page's origin is not allowed (403). The code is also used if more
+	// than `conn.users_max` users are logged in on the connection.
+	CloseAuth
+	// The token has expired or was [revoked](/docs/reference/revocations.md), or its key was removed. A login whose token has an
+	// unknown key or unfitting claims [gets this code too](/docs/protocol/connect.md#refusals), but counts as `auth`. Fetch a new
+	// token, then reconnect.
+	CloseExpired
+	// The client violated the WebSocket protocol.
+	CloseProtocol
+	// A text message was not valid UTF-8.
+	CloseUTF8
+	// A client message exceeded `read.message_bytes_max`.
+	CloseOversize
+	// The client sent faster than `read.rate_max`.
+	CloseReadRate
+	// The client did not read the responses to its commands. The node sends no Close frame.
+	CloseControl
+	// An operator or back end disconnected the user. During a ban, new requests get 403.
+	CloseKicked
+	// The node is stopping or draining. Queued messages have been sent.
+	CloseDrain
+	// The node is full (503).
+	CloseMaxConns
+	// The node's memory budget is exhausted. The node sends no Close frame.
+	CloseMemory
+	// The PROXY header was invalid or came from an untrusted address. The node sends no Close frame.
+	CloseProxy
+	// A poll, or an API request on the client port, has completed.
+	ClosePollDone
+	// The node got a socket error. The node sends no Close frame.
+	CloseError
+	// The node is a shadow (a test node) and accepts only mirrored clients (503).
+	CloseShadow
+	// The user already has `user.sessions_max` connections. The node then pings these connections, and closes any that do not
+	// respond within `heartbeat.probe_timeout` (5 s). Retry after that time.
+	CloseSessions
+	// The TLS handshake failed, or a TLS record was corrupt. The node sends no Close frame.
+	CloseTLS
+	// Too many clients are waiting for a TLS handshake. The node sends no Close frame.
+	CloseTLSBusy
+	// The client's address already has `conns.address_max` connections (429).
+	CloseAddress
+	// The client's address is in `conns.deny` or missing from `conns.allow` (403). Over TLS, the connection is aborted instead.
+	CloseDenied
+	// The application already has `app.NAME.conns_max` connections on this node (429).
+	CloseAppFull
+	// Too many clients are [logging in](/docs/protocol/connect.md#busy-nodes) (503). Reconnect after the `retry_ms` of the error.
+	CloseBusy
 	CloseReasonCount
 )
 
