@@ -42,7 +42,7 @@ type NodeHistory struct {
 	Events     []Step    `json:"events"`
 }
 
-// Step is one thing that happened to a message or a connection; see docs/reference/traces.md.
+// Step is one thing that happened to a message or a connection; see docs/guides/missing-message.md.
 type Step struct {
 	At         time.Time `json:"at"`
 	Event      string    `json:"event"`

@@ -172,7 +172,7 @@ export interface Messages { count: number; messages: { seq: number; id?: string;
 /** Without `after`, a page has the newest `n` messages, or the last `n` before a `seq`, and `more` says that there are older ones. `n` is at most 1,000. With `including`, the page may lack messages after that `seq`, and costs much less. */
 export interface MessagesQuery { n?: number; before?: number; after?: number; including?: number }
 export interface Backlog { users: number; waiting: number; bytes: number; parked: number; top: { user: string; waiting: number; bytes: number; oldest?: string; tries: number; parked: number }[] }
-/** One thing that happened to a message or a connection; see docs/reference/traces.md. */
+/** One thing that happened to a message or a connection; see docs/guides/missing-message.md. */
 export interface Step { at: string; event: string; id?: string; user?: string; group?: string; token?: string; class?: string; conn?: string; reason?: string; seq?: number; count?: number; age_seconds?: number }
 export interface History extends Coverage { nodes: { node: string; off?: boolean; since?: string; drops_since?: string; more?: boolean; events: Step[] }[] }
 export interface Job { id: string; state: "running" | "paused" | "done" | "cancelled" | "failed"; rate: number; users: number; sent: number; result: Result; created: string; error?: string }
