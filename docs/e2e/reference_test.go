@@ -72,7 +72,7 @@ func (x *terminal) knobsPage() string {
 		x.t.Fatalf("%d knobs: %v", len(knobs), err)
 	}
 	page := "# Knobs\n\nChange these settings with [`pushctl apply` or `pushctl knob set`](../guides/config.md), or give a start value with `pushfleetd --knob`.\n" +
-		"Each [application](../guides/config.md#webhooks-and-applications) has its own `app.NAME.*` knobs.\n\n" +
+		"Each [application](../guides/applications.md) has its own `app.NAME.*` knobs.\n\n" +
 		"| Knob | Default | Allowed | Takes effect | Risk | Description |\n|---|---|---|---|---|---|\n"
 	var rows []string
 	for _, k := range knobs {
