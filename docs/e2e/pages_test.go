@@ -67,6 +67,7 @@ var assumptions = map[string]assumed{
 			"pushctl top --by wait | grep -Eq ' u-1 +ws +64 '",
 		},
 	},
+	"rooms.md":           {prepare: saveTOML("../guides/rooms.md", "fleet.toml"), outcome: []string{"pushctl group room:7 | grep -q '^messages_max *10,000'"}},
 	"history.md":         {node: gw1},
 	"missing-message.md": {prepare: shell(`curl -f 127.0.0.1:7401/v1/send -d '{"user":"u-1042","class":"stored","id":"bill-1","data":1}'`)},
 	"slow-clients.md": {
@@ -170,6 +171,20 @@ func TestEveryShellBlockRunsOrSaysWhyNot(t *testing.T) {
 
 func shell(command string) func(*terminal) {
 	return func(x *terminal) { x.output(command) }
+}
+
+// saveTOML saves the first TOML block of a page, as its reader would.
+func saveTOML(page, file string) func(*terminal) {
+	return func(x *terminal) {
+		blocks := readBlocks(x.t, page)
+		first := slices.IndexFunc(blocks, func(b block) bool { return b.language == "toml" })
+		if first < 0 {
+			x.t.Fatalf("%s has no TOML block", page)
+		}
+		if err := os.WriteFile(filepath.Join(x.dir, file), []byte(blocks[first].text), 0o600); err != nil {
+			x.t.Fatal(err)
+		}
+	}
 }
 
 func connect(query string, curlFlags ...string) func(*terminal) {
