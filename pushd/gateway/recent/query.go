@@ -96,7 +96,7 @@ func (s *Set) Answer(encoded []byte, epoch string, bytesMax int64) []byte {
 	defer l.unlock()
 	var e handover.Enc
 	if !l.agreed {
-		if search := l.search(); search != nil && search.cut != 0 && l.is(isUsed) { // its own query came first, so the asking gateway must not start positions of its own
+		if search := l.search(); search != nil && search.cut != 0 { // its own query came first, so the asking gateway must not start positions of its own
 			e.Uint(fieldBusy, 1)
 		}
 		return e
