@@ -193,6 +193,19 @@ func decodeAnswer(b []byte) *answer {
 	return a
 }
 
+// steps returns by how much each message of an answer advances the position.
+func (a *answer) steps(l locked) map[Position]bool {
+	steps, before := make(map[Position]bool, len(a.records)), a.base
+	for _, record := range a.records {
+		for r := handover.Read(record); r.Next(); {
+			if r.Num == fieldPosition {
+				steps[l.wrap(Position(r.Uint)-before)], before = true, Position(r.Uint)
+			}
+		}
+	}
+	return steps
+}
+
 // messages returns the newest messages of an answer that fit into memory, and the position before them.
 func (a *answer) messages(l locked) (entries []entry, base Position) {
 	s := l.set

@@ -1,6 +1,7 @@
 package recent
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 )
@@ -96,4 +97,25 @@ func TestMessageThatIsNewerThanTheSearchNeedsNoRepeat(t *testing.T) {
 			w.settle()
 		})
 	}
+}
+
+// Only the other node has had the first copy of the message, and the second arrives between the cut and the answer.
+func TestRepeatDuringASearchIsLoggedOnce(t *testing.T) {
+	forBothKinds(t, 2, func(t *testing.T, w *world) {
+		other, g := w.gateways[0], w.gateways[1]
+		start := other.start()
+		other.add(1)
+		other.add(2)
+		g.Open("room").Search(&start, func() {})
+		for range map[bool]int{true: 1, false: 3}[w.ofUser] { // a group's messages come with the second query
+			w.step()
+		}
+		g.add(2)
+		if got, ok := g.resume(start); !ok || !slices.Equal(got, []int{1, 2}) {
+			t.Errorf("got %v, %t", got, ok)
+		}
+		if own, want := g.Of(room).Status().Position, other.Of(room).Status().Position; own != want {
+			t.Errorf("the position is %v, want %v", own, want)
+		}
+	})
 }

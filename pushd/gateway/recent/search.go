@@ -72,6 +72,7 @@ type round struct {
 	from     string // epoch of the node whose messages are to be copied
 	busy     int    // times that the only other logs had no positions yet
 	restarts int    // times that the log to be copied was gone
+	overlaps int    // times that the log to be copied had a message from after the cut
 	waited   bool   // for a loss to become known
 
 	copied    []entry
@@ -81,6 +82,7 @@ type round struct {
 const (
 	wantsMax    = 16 // positions in a query; clients that return together have similar ones
 	restartsMax = 2
+	overlapsMax = 8
 	busyMax     = 100
 	busyPause   = 20 * time.Millisecond
 	roundingMax = 2 * time.Millisecond // of an age that has passed through the clocks of two nodes
@@ -280,7 +282,11 @@ func (s *search) decide(l locked, r *round, answers [][]byte, exact bool) (pause
 	case len(best.records) < best.count && !copying && !l.ofUsers && (s.lacks(l, r, best) || r.wantsOlder() && !l.agreed):
 		r.from = best.epoch
 		return 0, true
-	case !l.agreed || s.lacks(l, r, best):
+	case l.agreed && !s.lacks(l, r, best):
+	case r.overlaps < overlapsMax && s.overlaps(l, best): // the next cut comes after that message on both nodes
+		r.overlaps++
+		return 0, true
+	default:
 		s.adopt(l, r, best)
 	}
 	if r.wantsOlder() {
@@ -296,6 +302,21 @@ func (s *search) lacks(l locked, r *round, a *answer) bool {
 		return false
 	}
 	return len(l.missing(r)) > 0 || r.wantsOlder() && a.head == s.cutPos && Index(a.count) > s.cut-min(s.cut, l.first())
+}
+
+// overlaps reports whether a message that has arrived since the cut is also in an answer. After a failure, its entry node
+// has sent it again, and only the other node had the first copy. An adoption would put it into the log twice.
+func (s *search) overlaps(l locked, a *answer) bool {
+	if l.head == s.cut {
+		return false
+	}
+	steps := a.steps(l)
+	for i := max(s.cut, l.first()); i < l.head; i++ {
+		if steps[l.wrap(l.positionAt(i+1)-l.positionAt(i))] {
+			return true
+		}
+	}
+	return false
 }
 
 // startOwn makes the log's own positions valid, unless it has adopted others.
