@@ -20,8 +20,8 @@ type query struct {
 
 // answer describes another gateway's log at the cut.
 type answer struct {
-	epoch   string
-	busy    bool // the log is about to get its positions
+	epoch   string // empty if the log has no positions
+	busy    bool   // the log is about to get its positions
 	head    Position
 	found   int // of the wanted positions
 	count   int
@@ -85,7 +85,7 @@ func decodeQuery(b []byte) (q query) {
 }
 
 // Answer responds to a query of another gateway, with at most bytesMax of messages. It returns nil if
-// this node has no positions for the name. epoch is this node's.
+// this node has nothing to report about the name. epoch is this node's.
 func (s *Set) Answer(encoded []byte, epoch string, bytesMax int64) []byte {
 	q := decodeQuery(encoded)
 	log := s.Of(q.name)
@@ -98,6 +98,9 @@ func (s *Set) Answer(encoded []byte, epoch string, bytesMax int64) []byte {
 	if !l.agreed {
 		if search := l.search(); search != nil && search.cut != 0 { // its own query came first, so the asking gateway must not start positions of its own
 			e.Uint(fieldBusy, 1)
+		}
+		if q.name == (Name{Text: Broadcasts}) { // every node gets those without a subscription
+			l.describeChanges(&e)
 		}
 		return e
 	}
@@ -112,9 +115,7 @@ func (s *Set) Answer(encoded []byte, epoch string, bytesMax int64) []byte {
 	e.Text(fieldEpoch, epoch)
 	e.Uint(fieldHead, uint64(l.position()))
 	e.Uint(fieldFound, uint64(found))
-	e.Uint(fieldCount, uint64(l.len()))
-	e.Uint(fieldChanged, uint64(max(1, l.changed)))
-	e.Bool(fieldUntouched, !l.is(isTouched))
+	l.describeChanges(&e)
 	e.Bool(fieldOverflowed, l.evictedAt != 0)
 	from := l.head
 	for ; (q.from == epoch || l.ofUsers) && from > l.first(); from-- {
@@ -130,6 +131,12 @@ func (s *Set) Answer(encoded []byte, epoch string, bytesMax int64) []byte {
 		e.Bytes(fieldMessage, s.encodeMessage(entry))
 	}
 	return e
+}
+
+func (l locked) describeChanges(e *handover.Enc) {
+	e.Uint(fieldCount, uint64(l.len()))
+	e.Uint(fieldChanged, uint64(max(1, l.changed)))
+	e.Bool(fieldUntouched, !l.is(isTouched))
 }
 
 func (s *Set) encodeMessage(entry entry) (e handover.Enc) {
@@ -152,6 +159,7 @@ func bestAnswer(encoded [][]byte) (best *answer, busy bool) {
 		case a == nil:
 		case a.busy:
 			busy = true
+		case a.epoch == "":
 		case best == nil || cmp.Or(a.found-best.found, len(a.records)-len(best.records), a.count-best.count) > 0:
 			best = a
 		}
@@ -187,7 +195,7 @@ func decodeAnswer(b []byte) *answer {
 			a.records = append(a.records, r.Raw)
 		}
 	}
-	if r.Err != nil || a.epoch == "" && !a.busy {
+	if r.Err != nil || len(b) == 0 {
 		return nil
 	}
 	return a

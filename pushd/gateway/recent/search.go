@@ -241,6 +241,9 @@ func (s *search) noteCut() {
 func (s *search) answered(r *round, name Name, answers [][]byte, exact bool, steady time.Duration) {
 	l := s.log.lock()
 	pause, again := s.decide(l, r, answers, exact)
+	if name == (Name{Text: Broadcasts}) {
+		l.compareChanges(answers, exact)
+	}
 	s.cut = 0
 	l.unlock()
 	s.log.reportCopied(name, r, steady)

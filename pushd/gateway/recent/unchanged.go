@@ -52,6 +52,32 @@ func (l locked) begin(afterLoss bool) {
 	l.baseChanged = l.changed
 }
 
+// compareChanges applies what other nodes know about the broadcasts to a log that has had none. The nodes open their
+// logs at different times, and the oldest log need not be the first to have positions.
+func (l locked) compareChanges(answers [][]byte, exact bool) {
+	if l.gone || l.is(isTouched) {
+		return
+	}
+	since := l.changed
+	for _, b := range answers {
+		switch a := decodeAnswer(b); {
+		case a == nil:
+		case !a.touched:
+			since = min(since, a.changed)
+		case a.count > 0: // broadcastsSlack must not hide that message
+			l.changed, exact = max(l.changed, a.changed), false
+			l.baseChanged = l.changed
+			l.mark(isTouched, true)
+		default:
+			exact = false
+		}
+	}
+	if exact {
+		l.changed, l.baseChanged = since, since
+	}
+	l.noteChange()
+}
+
 // Show must be called before a client gets a position in a user's log. A login can wait for seconds, and the positions
 // begin only when it ends.
 func (log Log) Show() {
