@@ -188,6 +188,7 @@ func (t *Table) Item(it *reactor.Item) { t.delivery.Item(it) }
 // write lets a connection's socket take what it can, and goes on with the
 // connection if nothing is left.
 func (t *Table) write(slot uint32, c *conn.Conn) {
+	t.positions.BeforeFlush(slot, c)
 	empty := t.out.Flush(slot, c)
 	empty = t.positions.Refill(slot, c, empty)
 	switch {

@@ -1,11 +1,14 @@
 package position_test
 
 import (
+	"bufio"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/session/output"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
@@ -94,4 +97,33 @@ func TestLogThatOverflowsDuringALoginGivesAGap(t *testing.T) {
 	c.ExpectType("gap")
 	c.ExpectData("2")
 	c.ExpectData("3")
+}
+
+// quickOthers need no time to learn of a login.
+type quickOthers struct{}
+
+func (quickOthers) Announce(_, _ []string, _ func(bool)) bool { return false }
+
+// A hello that is written during a search has no sum, so the user's positions must begin before it.
+func TestBroadcastAfterAnEarlyHelloGivesAGap(t *testing.T) {
+	for _, closes := range []bool{false, true} {
+		r := sessiontest.StartWith(t, false, func(s *conn.Shared) { s.Fleet.Others = quickOthers{} })
+		answer := r.AddSlowPeers()
+		c := r.Raw()
+		c.Send(sessiontest.Request(push.ProtoStream, "user=ann&resume=1"))
+		r.Eventually("it has logged in", func() bool { return len(r.Node.Router.Sessions("ann")) == 1 })
+		if closes {
+			r.Do(func() {
+				r.Table.Parts().Out.End(r.Node.Router.Sessions("ann")[0].Slot(), output.Graceful, push.CloseDrain, "")
+			})
+		}
+		line, _ := bufio.NewReader(c.Response(200).Body).ReadBytes('\n')
+		hello, _ := sessiontest.ParseFrame(line)
+		c.Reset()
+		r.Eventually("it has left", func() bool { return len(r.Node.Router.Sessions("ann")) == 0 })
+		r.SendLogged("", 1)
+		answer()
+		r.WS("user=ann&resume=1") // another device, whose login must not be the first to count
+		r.WS("user=ann&resume=1&last=" + hello.Str("pos")).ExpectType("gap")
+	}
 }

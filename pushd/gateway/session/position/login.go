@@ -22,6 +22,7 @@ type login struct {
 
 	pausedUntil        int64                   // 0 once the output is no longer paused
 	hello              func(pos string) []byte // encodes that frame
+	showDue            bool                    // see show
 	greeted            bool                    // the hello may have been written
 	helloFrom, helloTo int                     // among the control frames
 }
@@ -103,6 +104,30 @@ func (t *Tracker) endPause(h push.Handle, l *login) {
 	if l.pausedUntil != 0 {
 		l.pausedUntil = 0
 		t.out.Unpause(h)
+		if l.showDue {
+			t.show(h)
+		}
+	}
+}
+
+// show begins the positions of a connection's user, as soon as no search holds its hello back. A client that leaves
+// before its hello has no position, so its login must not date the positions of the user's next one.
+func (t *Tracker) show(h push.Handle) {
+	if l := t.logins[h]; l != nil && l.pausedUntil != 0 {
+		l.showDue = true
+	} else if c := t.conns.At(h); c != nil && c.Is(conn.FlagResume) {
+		t.userLog(h.Slot(), c).Show()
+	}
+}
+
+// BeforeFlush notes that a connection's hello may be written now. A closing connection writes it despite a pause.
+func (t *Tracker) BeforeFlush(slot uint32, c *conn.Conn) {
+	if len(t.logins) == 0 || t.out.IsPaused(slot, c) {
+		return
+	}
+	if l := t.logins[t.conns.Handle(slot)]; l != nil && !l.greeted {
+		l.greeted = true
+		t.userLog(slot, c).Show()
 	}
 }
 

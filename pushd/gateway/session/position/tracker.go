@@ -118,6 +118,7 @@ func (t *Tracker) Leave(slot uint32, c *conn.Conn) {
 	h := t.conns.Handle(slot)
 	delete(t.logs.starting, h)
 	if l := t.logins[h]; l != nil {
+		l.showDue = false
 		t.endPause(h, l)
 		delete(t.logins, h)
 	}
@@ -140,8 +141,8 @@ func (t *Tracker) Announce(slot uint32, users, groups []string) {
 	}
 	h := t.conns.Handle(slot)
 	show := func() {
-		if c := t.conns.At(h); c != nil && len(users) > 0 && c.Is(conn.FlagResume) {
-			t.userLog(slot, c).Show()
+		if len(users) > 0 {
+			t.show(h)
 		}
 	}
 	waits := t.others.Announce(users, groups, func(confirmed bool) {
@@ -163,11 +164,6 @@ func (t *Tracker) Announce(slot uint32, users, groups []string) {
 // Refill continues the sources in which a connection is behind. Call it after each flush; empty says that the flush
 // has written everything. Refill reports whether the output is still empty.
 func (t *Tracker) Refill(slot uint32, c *conn.Conn, empty bool) bool {
-	if len(t.logins) > 0 && !t.out.IsPaused(slot, c) {
-		if l := t.logins[t.conns.Handle(slot)]; l != nil {
-			l.greeted = true
-		}
-	}
 	if !empty {
 		return false
 	}
