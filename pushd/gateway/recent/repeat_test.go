@@ -119,3 +119,29 @@ func TestRepeatDuringASearchIsLoggedOnce(t *testing.T) {
 		}
 	})
 }
+
+// A node has missed a message that a returning client has had elsewhere, and the entry node then sends it again.
+func TestRepeatOfAMessageThatALogHadMissed(t *testing.T) {
+	for _, replaced := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 2)
+			w.ofUser = true
+			other, g := w.gateways[0], w.gateways[1]
+			start := other.start()
+			g.resume(start)
+			g.Of(room).Leave()
+			_, ahead := other.add(1)
+			w.now += 100
+			g.Open("room").Search(ahead, func() {})
+			if replaced { // by a client at the position start, which needs the message
+				g.Of(room).Leave()
+				w.now++
+				g.Open("room")
+			}
+			w.settle()
+			if added, _ := g.add(1); added.Repeat == replaced || g.Of(room).Status().Position != *ahead {
+				t.Errorf("replaced: %t; the repeat has the result %+v, want the position %v", replaced, added, ahead)
+			}
+		})
+	}
+}

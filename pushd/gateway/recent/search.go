@@ -207,6 +207,11 @@ func (r *round) wantsOlder() bool {
 	return slices.ContainsFunc(r.requests, func(q request) bool { return q.older })
 }
 
+// connectionWaits reports whether the only connection of a user waits for this round to find its position.
+func (r *round) connectionWaits(l locked) bool {
+	return !l.is(hasSeveral) && slices.ContainsFunc(r.requests, func(q request) bool { return q.want != nil && q.entered == l.leftAt })
+}
+
 func (s *search) ask(r *round) {
 	l := s.log.lock()
 	q := query{from: r.from, wants: l.missing(r)}
@@ -364,7 +369,7 @@ func (s *search) adopt(l locked, r *round, a *answer) {
 		return
 	}
 	diverged := l.ofUsers && by != 0 && l.sharesPosition(base, older)
-	if diverged && l.is(hasSeveral|hasOlder) { // the positions of a connected client would pass a message that it lacks
+	if diverged && (l.is(hasSeveral|hasOlder) || l.is(isUsed) && !r.connectionWaits(l)) { // the positions of a connected client would pass a message that it lacks
 		l.release(older)
 		return
 	}
@@ -375,9 +380,9 @@ func (s *search) adopt(l locked, r *round, a *answer) {
 	switch {
 	case l.ofUsers:
 		l.show()
-		l.changed, l.former = min(l.changed, a.changed), by
-		if r.formerAge = s.formerAge(l); diverged {
-			l.former = 0
+		l.changed, l.former, r.formerAge = min(l.changed, a.changed), by, s.formerAge(l)
+		if diverged { // a client's position is found as it is, or not at all
+			l.former, r.formerAge = 0, -1
 		}
 	case !a.touched && !l.is(isTouched):
 		l.changed = min(l.changed, a.changed)
@@ -460,8 +465,7 @@ func (log Log) reportCopied(name Name, r *round, steady time.Duration) {
 	for _, e := range copied {
 		l := log.lock()
 		safe := max(l.age(e.at)-roundingMax, steady)
-		waits := !l.is(hasSeveral) && slices.ContainsFunc(r.requests, func(q request) bool { return q.want != nil && q.entered == l.leftAt })
-		newer := r.formerAge < safe && (!l.is(isUsed) || !l.is(hasOlder) && (waits || l.age(l.leftAt) < safe))
+		newer := r.formerAge < safe && (!l.is(isUsed) || !l.is(hasOlder) && (r.connectionWaits(l) || l.age(l.leftAt) < safe))
 		l.unlock()
 		if name.IsUser && newer || !name.IsUser && set.GroupIsNewer(name.Text, safe) {
 			needless[e.msg] = true
