@@ -1,6 +1,7 @@
 package client
 
 import (
+	"bytes"
 	"encoding/json"
 	"slices"
 )
@@ -45,6 +46,8 @@ func (all *answers) apply(f *frame) (changed *Answer, lacks bool) {
 	isWhole := f.Type == "" || f.ChunkDeleted // a stored message can overtake the last chunks
 	switch {
 	case p == nil || p.Done:
+		return nil, false
+	case f.Type == "" && !f.Replaced && !bytes.HasPrefix(f.Data, p.raw): // a late placeholder
 		return nil, false
 	case isWhole, !f.Append && f.Chunk >= p.chunk: // a later subscription needs the same text again
 		p.raw = []byte{'"'}

@@ -99,10 +99,14 @@ func (s *Subscription) history(ctx context.Context, request command) (frame, err
 	return f, err
 }
 
-// readNewest returns the newest n messages as one page.
-func (s *Subscription) readNewest(ctx context.Context, n int) (all frame, err error) {
-	for before := uint64(0); len(all.Messages) < n; before = all.Messages[0].Seq {
-		page, err := s.readPage(ctx, command{Before: before, N: new(min(n-len(all.Messages), push.PageMax))})
+// readNewest returns the newest n messages as one page. Unless backTo is 0, the page also reaches back to that position.
+func (s *Subscription) readNewest(ctx context.Context, n int, backTo uint64) (all frame, err error) {
+	for before := uint64(0); len(all.Messages) < n || backTo != 0 && before > backTo; before = all.Messages[0].Seq {
+		size := n - len(all.Messages)
+		if size <= 0 {
+			size = len(all.Messages)
+		}
+		page, err := s.readPage(ctx, command{Before: before, N: new(min(size, push.PageMax))})
 		if err != nil {
 			return frame{}, err
 		}

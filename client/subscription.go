@@ -35,6 +35,7 @@ type SubscriptionOptions struct {
 	// include the group.
 	History bool
 	// Newest is like History, but begins with only so many of the newest messages. HistoryBefore fetches the older ones.
+	// With Pos, the handlers also get the messages, edits and deletions since that position.
 	Newest int
 }
 
@@ -86,7 +87,7 @@ func (c *Client) subscribe(name string, o SubscriptionOptions, gapFirst bool) *S
 	s.behind = needsGap || stored != "" && stored != c.holding(c.newest)
 	switch {
 	case (o.History || o.Newest > 0) && o.OnMessage != nil:
-		s.mergeHistory(needsGap)
+		s.mergeHistory(needsGap, groupsSeq(stored))
 	case !s.behind:
 	case groupsSeq(stored) != 0 && o.OnMessage != nil:
 		s.fillMissed(groupsSeq(stored), needsGap || pos == "") // only pos covers ordinary messages

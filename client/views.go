@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"time"
 	"unicode/utf16"
+
+	"github.com/pushfleet/pushfleet/internal/api/push"
 )
 
 const seenMax = 1000 // messages that a merger remembers to drop duplicates
@@ -19,6 +21,7 @@ type merger struct {
 	options      SubscriptionOptions // the application's
 	needsGap     bool                // the application is still owed a call of OnGap
 	started      bool
+	savedAt      uint64      // the position in the store at which the application may have saved its lines, until they are up to date
 	complete     delivered   // all lines up to this one were delivered
 	newest       delivered   // of the delivered lines
 	recent       []delivered // the latest delivered messages, which include all later lines
@@ -40,11 +43,14 @@ func (d delivered) restoredBefore(line StoredMessage) bool {
 }
 
 // mergeHistory wraps the handlers of a new subscription, and schedules a gap, which starts the first read.
-func (s *Subscription) mergeHistory(needsGap bool) {
-	s.merger = &merger{subscription: s, options: s.options, needsGap: needsGap}
+func (s *Subscription) mergeHistory(needsGap bool, savedAt uint64) {
+	if s.options.Newest == 0 && s.options.OnDelete == nil {
+		savedAt = 0
+	}
+	s.merger = &merger{subscription: s, options: s.options, needsGap: needsGap, savedAt: savedAt}
 	s.options.OnMessage, s.options.OnDelete, s.options.OnGap = s.merger.deliver, s.merger.deleteLive, nil
 	s.behind = true
-	s.stored = historyPosition + "0" // until the history is handled, resuming from Pos gives a gap
+	s.stored = historyPosition + strconv.FormatUint(savedAt, 10) // until the history is handled, resuming from Pos gives a gap
 }
 
 // find returns what is known of the message with an ID, or else with a position. It may be nil.
@@ -152,9 +158,40 @@ func (m *merger) note(d delivered) {
 // readNext returns the page after the lines that were delivered. After the first load, it includes edits and deletions.
 func (m *merger) readNext(ctx context.Context) (frame, error) {
 	if !m.started && m.complete.seq == 0 && m.options.Newest > 0 {
-		return m.subscription.readNewest(ctx, m.options.Newest)
+		return m.subscription.readNewest(ctx, m.options.Newest, m.savedAt)
 	}
 	return m.subscription.readPage(ctx, command{After: m.complete.seq, Changes: m.started})
+}
+
+// readSinceSaved returns the edits and deletions since savedAt, which the history lacks.
+func (m *merger) readSinceSaved(ctx context.Context) (changes []pageEntry, err error) {
+	for after, more := m.savedAt, m.savedAt != 0; more && !m.subscription.stopped(); {
+		page, err := m.subscription.readPage(ctx, command{After: after, N: new(push.PageMax), Changes: true})
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range page.Messages {
+			if e.isDeletion() || e.Replaced {
+				changes = append(changes, e)
+			}
+			after = e.Seq
+		}
+		more = page.More
+	}
+	return changes, nil
+}
+
+// updateSaved delivers the deletions, and the edits of the lines before the first page.
+func (m *merger) updateSaved(ctx context.Context, changes, first []pageEntry) error {
+	for _, e := range changes {
+		if !m.subscription.stopped() && (e.isDeletion() || len(first) > 0 && e.StoreSeq < first[0].Seq) {
+			if err := m.deliverEntry(ctx, e); err != nil {
+				return err
+			}
+		}
+	}
+	m.savedAt = 0
+	return nil
 }
 
 // catchUp delivers the history that is new, and passes the gap on unless the history is all that was missing.
@@ -164,7 +201,9 @@ func (m *merger) catchUp(ctx context.Context, gap frame) error {
 		// A gap after the connection's position concerns no ordinary group messages, but may concern presence.
 		missed = missed || gap.After == "" || m.options.OnPresence != nil
 	}
-	for more := true; more; {
+	changes, err := m.readSinceSaved(ctx)
+	missed = missed || err != nil
+	for more := true; more; changes = nil {
 		page, err := m.readNext(ctx)
 		if ctx.Err() != nil {
 			return ctx.Err()
@@ -173,6 +212,9 @@ func (m *merger) catchUp(ctx context.Context, gap frame) error {
 			m.subscription.client.report(err)
 		}
 		missed = missed || err != nil || m.started && m.lacksLines(page)
+		if err := m.updateSaved(ctx, changes, page.Messages); err != nil {
+			return err
+		}
 		for _, stored := range page.Messages {
 			if m.subscription.stopped() {
 				break

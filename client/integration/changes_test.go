@@ -148,3 +148,40 @@ func TestRestartAfterADeletionOfAllKeepsTheLaterLines(t *testing.T) {
 		}
 	}
 }
+
+func TestAHistoryWithAPositionUpdatesTheSavedLines(t *testing.T) {
+	n := testnode.Start(t, func(c *testnode.Config) { c.Fleet.Inbox, c.Knobs["groups.history"] = 1, "room" })
+	p, api := publish.New([]string{"http://" + n.PrivateAddr()}, publish.Options{}), backend.NewAPI("http://"+n.PrivateAddr(), publish.Options{})
+	must := func(_ any, err error) {
+		t.Helper()
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	say := func(ids ...string) {
+		for _, id := range ids {
+			must(p.Send(t.Context(), publish.Message{Group: "room", Class: "stored", ID: id, Data: 0}))
+		}
+	}
+	open := func(o client.SubscriptionOptions) (*calls, *client.Subscription) {
+		c, seen := client.New("http://"+n.Client()+"/connect?user=ann", client.Options{}), new(calls)
+		room := c.Subscribe("room", seen.handlers(o))
+		run(t, c)
+		return seen, room
+	}
+	say("a", "b")
+	seen, room := open(client.SubscriptionOptions{History: true})
+	seen.expect(t, "a", "b")
+	say("c")
+	seen.expect(t, "a", "b", "c")
+	until(t, "a position", func() bool { return !strings.Contains(room.Pos(), "history") })
+	pos := room.Pos()
+
+	must(api.Delete(t.Context(), backend.Deletion{Group: "room", ID: "b"}))
+	must(p.Send(t.Context(), publish.Message{Group: "room", ID: "a", Replace: true, Data: 1}))
+	say("d", "e", "f")
+	seen, _ = open(client.SubscriptionOptions{Pos: pos, Newest: 1})
+	seen.expect(t, "-b", "a=1", "c", "d", "e", "f")
+	seen, _ = open(client.SubscriptionOptions{Pos: pos, History: true})
+	seen.expect(t, "-b", "a=1", "c", "d", "e", "f")
+}

@@ -4,7 +4,7 @@ import type { Frame } from "./lines.js";
 
 const most = 256; // answers that a connection remembers, open or ended
 
-interface ChunkFrame extends Frame, Partial<Pick<Answer, "done" | "incomplete" | "deleted" | "event" | "from">> { chunk?: number }
+interface ChunkFrame extends Frame, Partial<Pick<Answer, "done" | "incomplete" | "deleted" | "event" | "from">> { chunk?: number; replaced?: boolean }
 
 interface Progress {
   answer: Answer;
@@ -44,6 +44,7 @@ export class Answers {
     if (!id || !group || typeof data !== "string") return;
     const key = JSON.stringify([group, id]), known = this.#all.get(key);
     if (known?.answer.done || !frame.type && !known) return;
+    if (!frame.type && !frame.replaced && !data.startsWith(known?.answer.text ?? "")) return; // a late placeholder
     const progress = known ?? { answer: { id, group, text: "", done: false }, chunk: 0 };
     this.#all.delete(key);
     this.#all.set(key, progress);

@@ -46,6 +46,7 @@ export interface RoomOptions extends SubscriptionOptions {
    * Gives `onMessage` the group's stored messages before the live messages, and the missed ones after a gap. `onGap` is
    * still called if other messages may be missing, or the history is incomplete.
    * `ready` waits for the history, and rejects like `history`. A number begins with only so many of the newest messages.
+   * With `pos`, the handlers also get the messages, edits and deletions since that position.
    */
   history?: boolean | number;
 }
@@ -400,13 +401,13 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
     const pos = handlers.history && handlers.pos?.startsWith("~") ? undefined : handlers.pos;
     const wrapped = (wrappers: SubscriptionOptions): Room => join(name, { ...handlers, ...wrappers, pos, fills: true });
     const isOwn = (message: Frame): boolean => rooms.ids.includes(message.except ?? "");
+    // The part after "~" is the connection's position, EPOCH-N-USER-GROUPS.
+    const storeSeq = Number(handlers.pos?.split("~")[1]?.split("-")[3]) || 0;
     if (handlers.history) {
       const view: { delivered?: Delivered } = (handlers as Continuing).view ?? {};
       view.delivered ??= new Delivered(name);
-      return withHistory(wrapped, handlers, () => closed, isOwn, view.delivered);
+      return withHistory(wrapped, handlers, () => closed, isOwn, view.delivered, storeSeq);
     }
-    // The part after "~" is the connection's position, EPOCH-N-USER-GROUPS.
-    const storeSeq = Number(handlers.pos?.split("~")[1]?.split("-")[3]);
     if (!storeSeq) return join(name, handlers);
     return withMissed(wrapped, handlers, () => closed, {
       after: storeSeq,
@@ -456,6 +457,8 @@ export function connect(url: string, options: Partial<Options> = {}): RoomConnec
         const request = typeof query === "object" ? query : { after: query };
         const unknown = Object.keys(request).find(key => !/^(n|before|after|changes)$/.test(key));
         if (unknown) throw failure("bad_field", `unknown option ${unknown}: use n, before or after`);
+        const invalid = Object.entries(request).find(([key, value]) => key !== "changes" && value !== undefined && !Number.isInteger(value));
+        if (invalid) throw failure("bad_field", `${invalid[0]} must be a whole number`);
         const page = await read(name, request);
         return { ...page, messages: page.messages.map(message => ({ storeSeq: message.seq, ...message })) };
       },

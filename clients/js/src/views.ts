@@ -117,13 +117,17 @@ export class Delivered {
   }
 }
 
-/** Subscribes with handlers that get the group's history first, and the missed part of it after each gap. `delivered` may be from an earlier subscription. */
-export function withHistory<T extends WithHistory>(subscribe: (handlers: SubscriptionOptions) => T, options: SubscriptionOptions & { history?: boolean | number }, disconnected: () => boolean, isOwn: (message: Message) => boolean, delivered = new Delivered("")): T {
+/**
+ * Subscribes with handlers that get the group's history first, and the missed part of it after each gap. `delivered` may
+ * be from an earlier subscription. `savedAt` is the position in the store at which the page may have saved its lines.
+ */
+export function withHistory<T extends WithHistory>(subscribe: (handlers: SubscriptionOptions) => T, options: SubscriptionOptions & { history?: boolean | number }, disconnected: () => boolean, isOwn: (message: Message) => boolean, delivered = new Delivered(""), savedAt = 0): T {
   const turn = inTurn(), failed = new Set<number | undefined>();
   const owed = new WeakSet<Gap>(); // gaps whose report has failed, which a retry could not tell from the history
   let current = false, closed = false;
   let failedAfter: number | undefined; // the position before the first message of the history whose handler has failed
   const stopped = (): boolean => closed || disconnected();
+  if (delivered.loaded || delivered.after || options.history === true && !options.onDelete) savedAt = 0;
 
   async function deliver(message: Message): Promise<void> {
     if (stopped()) return;
@@ -143,13 +147,13 @@ export function withHistory<T extends WithHistory>(subscribe: (handlers: Subscri
     return page;
   }
 
-  /** Returns the newest messages as one page. */
+  /** Returns the newest messages as one page, which reaches back to the saved lines. */
   async function readNewest(count: number): Promise<Page> {
     let messages: Stored[] = [];
     for (let more = true; more;) {
-      const page = await readPage({ n: Math.min(count - messages.length, pageMax), before: messages[0]?.seq });
+      const page = await readPage({ n: Math.min(messages.length < count ? count - messages.length : messages.length, pageMax), before: messages[0]?.seq });
       messages = [...page?.messages ?? [], ...messages];
-      more = !!page?.more && messages.length < count;
+      more = !!page?.more && (messages.length < count || !!savedAt && (messages[0]?.seq ?? 0) > savedAt);
     }
     return { messages, more: false, missed: false };
   }
@@ -172,7 +176,33 @@ export function withHistory<T extends WithHistory>(subscribe: (handlers: Subscri
     current = !page.more;
   }
 
+  /** Brings saved lines up to date, because the history itself has no deletions, and no edits of older lines. */
+  async function loadAfterSaved(): Promise<void> {
+    const changes: Stored[] = [];
+    for (let after = savedAt, more = true; more;) {
+      const page = await readPage({ after, n: pageMax, changes: true });
+      changes.push(...page?.messages.filter(isChange).map(handled) ?? []);
+      after = page?.messages[page.messages.length - 1]?.seq ?? after;
+      more = !!page?.more;
+    }
+    const newest = typeof options.history === "number" ? await readNewest(options.history) : undefined;
+    for (const change of changes) {
+      if (stopped()) return;
+      try {
+        if (change.type) await remove(change as Deletion);
+        else if ((change.storeSeq ?? 0) < (newest?.messages[0]?.seq ?? 0)) await deliver(change);
+      } catch (error) {
+        failedAfter ??= savedAt;
+        rethrow(error);
+      }
+    }
+    if (stopped()) return;
+    if (newest) await deliverPage(newest);
+    savedAt = 0;
+  }
+
   async function load(): Promise<void> {
+    if (savedAt) await loadAfterSaved();
     if (delivered.loaded) await fill({ type: "gap", reason: "groups", groups: [delivered.group], onlyStored: true }).catch(rethrow);
     while (!current && !stopped()) {
       const page = typeof options.history === "number" && !delivered.after ? await readNewest(options.history) : await readPage(delivered.after);
@@ -231,7 +261,7 @@ export function withHistory<T extends WithHistory>(subscribe: (handlers: Subscri
     ready,
     get pos() { // the connection's position is past the history, so it applies only once the history is handled
       if (current && failedAfter === undefined) return room.pos;
-      return `${room.pos.replace(/~.*/, "")}~history-0-0-${failedAfter ?? delivered.after}`;
+      return `${room.pos.replace(/~.*/, "")}~history-0-0-${failedAfter ?? (savedAt || delivered.after)}`;
     },
     close() {
       closed = true;

@@ -8,11 +8,7 @@ import { serverApi } from "../src/backend.js";
 import type { SocketClass } from "../src/index.js";
 import { publisher } from "../src/publish.js";
 import { connect } from "../src/rooms.js";
-import { needsNode, Pushd, until } from "./pushd.js";
-
-/** Stands for a proxy that buffers streams, so that the client must poll. */
-const withoutStreams: typeof fetch = (url, init) => /[?&]poll=/.test(url as string) || init?.keepalive ? fetch(url, init)
-  : new Promise((_, reject) => init?.signal?.addEventListener("abort", () => { reject(new Error("aborted")); }));
+import { needsNode, Pushd, until, withoutStreams } from "./pushd.js";
 
 for (const transport of ["socket", "stream", "poll"]) {
   test(`a page that joins or reloads midway gets the whole answer (${transport})`, needsNode, async t => {
@@ -72,6 +68,7 @@ test("a missing chunk is requested once, and late chunks are ignored", () => {
   chunk(4, "d");
   chunk(4, "abcd", false);
   chunk(4, "d");
+  answers.add({ id: "a", group: "g", data: "a late placeholder" });
   answers.add({ id: "a", group: "g", data: "abcde" });
   chunk(5, "e");
   assert.deepEqual(seen, ["a", "request", "abcd", "abcde!"]);

@@ -7,7 +7,7 @@ import type { Message, SocketClass, SubscriptionOptions } from "../src/index.js"
 import { publisher } from "../src/publish.js";
 import { connect } from "../src/rooms.js";
 import { withHistory } from "../src/views.js";
-import { needsNode, Pushd, until } from "./pushd.js";
+import { needsNode, Pushd, until, withoutStreams } from "./pushd.js";
 
 const into = (seen: string[]): SubscriptionOptions => ({
   onMessage: m => seen.push(m.replaced ? `${m.id}=${m.data}` : String(m.id)),
@@ -15,14 +15,14 @@ const into = (seen: string[]): SubscriptionOptions => ({
   onGap: gap => seen.push(gap.reason),
 });
 
-for (const transport of ["socket", "stream"]) {
+for (const transport of ["socket", "stream", "poll"]) {
   test(`a room begins with its newest lines, and follows changes (${transport})`, needsNode, async t => {
     const node = await Pushd.start(t, "--inbox", "1", "--knob", "groups.history=room", "--knob", "queue.bytes_max=16KiB");
     const sender = publisher(`http://${node.private}`), api = serverApi(`http://${node.private}`);
     const say = (id: string): Promise<unknown> => sender.send({ group: "room", class: "stored", id, data: "x".repeat(1500) });
     for (const id of "abcdefgh") await say(id);
     const open = (): ReturnType<typeof connect> => {
-      const push = connect(`http://${node.clients}/connect?user=ann`, { WebSocket: transport === "socket" ? WebSocket : false as unknown as SocketClass });
+      const push = connect(`http://${node.clients}/connect?user=ann`, { WebSocket: transport === "socket" ? WebSocket : false as unknown as SocketClass, fetch: transport === "poll" ? withoutStreams : fetch });
       t.after(push.close);
       return push;
     };
@@ -115,3 +115,28 @@ test("a stored message can have the ID of an earlier message", async () => {
   for (const m of [{ data: 1 }, { data: 1 }, { storeSeq: 2, time: 2, data: 2 }, { storeSeq: 2, time: 2, data: 2 }, { storeSeq: 3, time: 3, data: 3 }]) await live.onMessage?.({ id: "a", ...m });
   assert.deepEqual(seen, [1, 2, 3]);
 });
+
+for (const history of [1, true]) {
+  test(`a history with a position updates the saved lines (history: ${history})`, needsNode, async t => {
+    const node = await Pushd.start(t, "--inbox", "1", "--knob", "groups.history=room");
+    const sender = publisher(`http://${node.private}`), api = serverApi(`http://${node.private}`), lines = new Map<unknown, unknown>();
+    const say = (id: string, replace?: boolean): Promise<unknown> => sender.send({ group: "room", class: "stored", id, data: replace ? "new" : "old", replace });
+    const open = (pos?: string) => {
+      const push = connect(`http://${node.clients}/connect?user=ann`, { WebSocket });
+      t.after(push.close);
+      return { push, room: push.subscribe("room", { history, pos, onMessage: m => lines.set(m.id, m.data), onDelete: d => lines.delete(d.id) }) };
+    };
+    const { push, room } = open();
+    await room.ready;
+    for (const id of "abc") await say(id);
+    await until("the lines", () => lines.size === 3);
+    const { pos } = room;
+    push.close();
+
+    await api.delete({ group: "room", id: "b" });
+    await say("a", true);
+    for (const id of "def") await say(id);
+    await open(pos).room.ready;
+    assert.equal([...lines].join(" "), "a,new c,old d,old e,old f,old");
+  });
+}

@@ -185,3 +185,7 @@ export async function until(what: string, done: () => unknown): Promise<void> {
     await new Promise(resolve => setTimeout(resolve, 5));
   }
 }
+
+/** Stands for a proxy that buffers streams, so that the client must poll. The response with a page of the history ends, and so passes. */
+export const withoutStreams: typeof fetch = (url, init) => /[?&](poll|history)=/.test(url as string) || init?.keepalive ? fetch(url, init)
+  : new Promise((_, reject) => init?.signal?.addEventListener("abort", () => { reject(new Error("aborted")); }));
