@@ -1,6 +1,7 @@
 package answers
 
 import (
+	"bytes"
 	"fmt"
 	"net/http"
 	"time"
@@ -27,14 +28,22 @@ func (t *Table) Ready(m *message.Message) bool {
 	case a.isOpen():
 		return a.Held && a.Pairs && !a.lacksText() && m.Chunk.Number <= a.Count+1
 	default:
-		return !a.mayRepeatEnd(m) || !a.lacksText()
+		return !a.mayRepeat(m) || !a.lacksText()
 	}
 }
 
-// mayRepeatEnd reports whether a chunk is a retry of the one that has ended the answer, in time.
-func (a *answer) mayRepeatEnd(m *message.Message) bool {
+// mayRepeat reports whether a chunk has the number of a chunk of the ended answer, and is in time for a retry.
+func (a *answer) mayRepeat(m *message.Message) bool {
 	c := &m.Chunk
-	return c.Done && !a.Abandoned && !a.Deleted && (c.Number == 0 || c.Number == a.Last) && time.Since(a.Touched) < textLinger
+	fits := c.Done && (c.Number == 0 || c.Number == a.Last) || !c.Done && c.Number != 0 && c.Number < a.Last
+	return fits && !a.Abandoned && !a.Deleted && time.Since(a.Touched) < textLinger
+}
+
+// repeats tells a retry from a chunk of a new answer with the same ID, by its text.
+func (a *answer) repeats(m *message.Message) bool {
+	c, text := &m.Chunk, m.ChunkText()
+	return a.mayRepeat(m) && !a.lacksText() && bytes.Contains(a.Text, text) &&
+		(c.Number != 1 || bytes.HasPrefix(a.Text, text)) && (!c.Done || bytes.HasSuffix(a.Text, text))
 }
 
 // Knows reports whether the table has an answer, open or ended.
@@ -94,12 +103,12 @@ func (t *Table) Check(m *message.Message, bytesMax int64) error {
 
 // checkEnded accepts only retries.
 func (a *answer) checkEnded(m *message.Message) error {
-	switch c := &m.Chunk; {
+	switch {
 	case a.Deleted:
 		return refuse(http.StatusConflict, "answer_ended", "the answer %q was deleted: stop sending it", a.ID)
 	case a.Abandoned:
 		return refuse(http.StatusConflict, "answer_ended", "the answer %q has ended as incomplete, because no chunk came within answers.idle_max: send a new answer with another id", a.ID)
-	case a.mayRepeatEnd(m) && !a.lacksText(), !c.Done && c.Number != 0 && c.Number < a.Last:
+	case a.repeats(m):
 		return nil
 	}
 	return refuse(http.StatusConflict, "answer_ended", "the answer %q has ended: send a new answer with another id", a.ID)
@@ -111,7 +120,7 @@ func (t *Table) Take(m, frame *message.Message) (finished *message.Message, ok b
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	a := t.find(m)
-	if a == nil || !a.isOpen() && (!a.mayRepeatEnd(m) || a.lacksText()) {
+	if a == nil || !a.isOpen() && (!m.Chunk.Done || !a.repeats(m)) {
 		return nil, false
 	}
 	c := m.Chunk
