@@ -3,6 +3,7 @@
 package node_test
 
 import (
+	"bufio"
 	"bytes"
 	"context"
 	"encoding/json"
@@ -12,6 +13,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
@@ -262,4 +264,49 @@ func TestAnEditWithholdsTheChunksOfAnAnswer(t *testing.T) {
 	if strings.Contains(frames, "secret") || !strings.Contains(frames, `"chunk":1,"data":"harmless"`) {
 		t.Errorf("the returning member has got\n%s", frames)
 	}
+}
+
+func TestANewAnswerCannotPassAsARetry(t *testing.T) {
+	t.Parallel()
+	nodes := fleetOf(t, "a", "b", "c")
+	member := read(t, nodes[2], "user=u&group=chat", 0)
+	sendChunk(t, nodes[0], chunkOf("a1", 1, "old "), "")
+	sendChunk(t, nodes[0], lastChunkOf("a1", 2, "text"), "")
+	member.skipTo(`"data":"old text"`)
+	for _, n := range nodes {
+		sendChunk(t, n, chunkOf("a1", 1, "old "), "")
+		sendChunk(t, n, lastChunkOf("a1", 2, "text"), "")
+		sendChunk(t, n, chunkOf("a1", 1, "new "), "answer_ended")
+		sendChunk(t, n, lastChunkOf("a1", 2, "words"), "answer_ended")
+	}
+}
+
+func TestAnEventSourceGetsChunksAsEventsOfTheirOwn(t *testing.T) {
+	t.Parallel()
+	n := testnode.Start(t, func(*testnode.Config) {})
+	sendChunk(t, n, chunkOf("a1", 1, "so far"), "")
+	request, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://"+n.Client()+"/connect?user=ann&subscribe=chat", nil)
+	request.Header.Set("Accept", "text/event-stream")
+	response, err := (&http.Client{Timeout: 30 * time.Second}).Do(request)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer response.Body.Close()
+	lines := bufio.NewScanner(response.Body)
+	expect := func(data, want string) {
+		t.Helper()
+		event := ""
+		for lines.Scan() && !strings.Contains(lines.Text(), data) {
+			if name, ok := strings.CutPrefix(lines.Text(), "event: "); ok || lines.Text() == "" {
+				event = name
+			}
+		}
+		if !strings.Contains(lines.Text(), data) || event != want {
+			t.Fatalf("got %q in the event %q, want %s in %q", lines.Text(), event, data, want)
+		}
+	}
+	expect(`"data":"so far"`, "chunk")
+	sendChunk(t, n, lastChunkOf("a1", 2, "!"), "")
+	expect(`"data":"!"`, "chunk")
+	expect(`"data":"so far!"`, "")
 }

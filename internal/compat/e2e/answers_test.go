@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"testing"
@@ -95,9 +96,18 @@ func TestAnswersAndPoliciesWaitForAllNodesAndForbidARollback(t *testing.T) {
 // The group has no member, so only the entry node and its partner have the chunks.
 func TestACrashLosesNoConfirmedChunk(t *testing.T) {
 	t.Parallel()
+	for victim := range 3 { // the entry node, its partner and the third node
+		t.Run(fmt.Sprint(victim), func(t *testing.T) {
+			t.Parallel()
+			crashDuringAnswers(t, victim)
+		})
+	}
+}
+
+func crashDuringAnswers(t *testing.T, index int) {
 	f := newInstallation(t, 3)
-	entry, others := f.nodes[0], f.nodes[1:]
-	if out, err := upgradeNode(t, entry); err != nil { // the first process of a node must end without an error
+	entry, victim, others := f.nodes[0], f.nodes[index], slices.Delete(slices.Clone(f.nodes), index, index+1)
+	if out, err := upgradeNode(t, victim); err != nil { // the first process of a node must end without an error
 		t.Fatal(out, err)
 	}
 	for _, n := range f.nodes {
@@ -108,7 +118,7 @@ func TestACrashLosesNoConfirmedChunk(t *testing.T) {
 			sendChunk(entry, id, number, "", "delivered")
 		}
 	}
-	v, _ := versionOf(entry)
+	v, _ := versionOf(victim)
 	if v.Place.PID == 0 || syscall.Kill(v.Place.PID, syscall.SIGKILL) != nil {
 		t.Fatal("cannot kill the node")
 	}

@@ -113,3 +113,18 @@ func TestAClientThatLostAJoinGetsTheListAgain(t *testing.T) {
 		t.Error("bob is missing")
 	}
 }
+
+func TestAStreamedAnswerArrivesOnlyWhenItIsFinished(t *testing.T) {
+	r := start(t, shop, nil)
+	send := func(text string, done bool) {
+		if _, err := r.API.Send(t.Context(), pushdapi.Send{Group: "shop:chat", ID: "a1", Event: "reply", Append: true, Done: done, Data: []byte(text)}); err != nil {
+			t.Fatal(err)
+		}
+	}
+	early := r.connect().join("chat")
+	send(`"first "`, false)
+	late := r.connect().join("chat")
+	send(`"second"`, true)
+	early.expect("reply chat *first second*")
+	late.expect("reply chat *first second*")
+}

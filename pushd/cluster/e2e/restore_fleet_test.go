@@ -43,6 +43,8 @@ func TestRestoreOnNewHost(t *testing.T) {
 	if out := operator.do("", "join", j.do("", "invite", "--operator", "read"), "-o", "json"); !strings.Contains(out, `"current": false`) {
 		t.Errorf("a working context was superseded: %s", out)
 	}
+	j.do("", "config", "set", "groups", write(j.home+"/groups.toml", "[board]\nretain = 'stored'"))
+	j.do("", "send", "--group", "board", "--retain", `"last value"`)
 	j.do("n1", "backup", "--root", old.state)
 	write(old.state+"/var/backups/pushfleet/fleet-20200101T000000Z.age", "")
 	j.do("n1", "backup", "--root", old.state, "--keep", "1")
@@ -110,6 +112,7 @@ func TestRestoreOnNewHost(t *testing.T) {
 	for _, token := range []string{backEnd, strings.TrimSpace(old.read(saved + "token"))} {
 		curl("delivered", "-H", "Authorization: Bearer "+token, "https://"+j.lan.Addr("n2")+":7403/v1/send", "-d", `{"user":"bob","data":1}`)
 	}
+	j.says("last value", "group", "--last", "board")
 	again := j.do("", "invite", "--operator", "admin")
 	operator.do("", "join", again)
 	operator.do("", "join", again) // as after an interruption

@@ -37,19 +37,24 @@ const (
 	// refused names the event of a wire.TypeError: an EventSource calls its
 	// handler for lost connections for each event that is named error.
 	refused = "refused"
-
-	// A deleted frame has an event name, so that a page's onmessage does not show it.
-	deletedTail  = `"type":"deleted",`
-	deletedEvent = eventKey + "deleted\n"
 )
+
+// eventOf returns the line that names the event of a deleted frame or a chunk, so that a page's onmessage does not show it.
+func eventOf(tail []byte) string {
+	fields, _, _ := bytes.Cut(tail, []byte(`"data":`))
+	switch _, typed, _ := bytes.Cut(fields, []byte(`"type":`)); {
+	case bytes.HasPrefix(typed, []byte(`"deleted"`)):
+		return eventKey + "deleted\n"
+	case bytes.HasPrefix(typed, []byte(`"chunk"`)):
+		return eventKey + "chunk\n"
+	}
+	return ""
+}
 
 // Head starts one event; a frame with a position gets it as its id too.
 func (Codec) Head(dst []byte, f *wire.Frame) ([]byte, string) {
-	size := len(dataKey) + wire.DataHeadLen(f) + len(f.Tail) + len("\n\n")
-	deleted := bytes.HasPrefix(f.Tail, []byte(deletedTail))
-	if deleted {
-		size += len(deletedEvent)
-	}
+	event := eventOf(f.Tail)
+	size := len(event) + len(dataKey) + wire.DataHeadLen(f) + len(f.Tail) + len("\n\n")
 	pos := f.PosLen()
 	if pos != 0 {
 		size += len(idKey) + pos + len("\n")
@@ -59,9 +64,7 @@ func (Codec) Head(dst []byte, f *wire.Frame) ([]byte, string) {
 		dst = f.AppendPos(append(dst, idKey...))
 		dst = append(dst, '\n')
 	}
-	if deleted {
-		dst = append(dst, deletedEvent...)
-	}
+	dst = append(dst, event...)
 	return wire.AppendDataHead(append(dst, dataKey...), f), foot
 }
 
