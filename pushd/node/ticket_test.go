@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/api/storebackup"
@@ -140,6 +141,25 @@ func TestClientThatIsAddedToItsFirstGroupGetsItsStoredMessages(t *testing.T) {
 	changeMember(t, n, http.MethodPut, "room", "ann")
 	storeToGroup(t, n, "room", "welcome")
 	if got := storedAndGaps(t, n, connect(pos), "room"); !slices.Equal(got, []string{"welcome"}) {
+		t.Errorf("from %s, the client gets %q", pos, got)
+	}
+}
+
+func TestAddedMemberKeepsStoredMessagesAfterAChangeOfRights(t *testing.T) {
+	t.Parallel()
+	n := startWithTokens(t, withInbox)
+	changeMember(t, n, http.MethodPut, "room", "ann")
+	if _, err := n.API.RevokeTokens(t.Context(), "ann", false); err != nil {
+		t.Fatal(err)
+	}
+	token := signed(claims{"sub": "ann", "iat": time.Now().Add(2 * time.Second).Unix()})
+	c := read(t, n, "resume=1&token="+token, 0)
+	storeToGroup(t, n, "room", "seen")
+	c.nextMessage("seen")
+	pos := c.pos()
+	c.leave(n)
+	storeToGroup(t, n, "room", "missed")
+	if got := storedAndGaps(t, n, read(t, n, "resume=1&last="+pos+"&token="+token, 0), "room"); !slices.Equal(got, []string{"missed"}) {
 		t.Errorf("from %s, the client gets %q", pos, got)
 	}
 }

@@ -157,6 +157,17 @@ func (r *Record) Interrupted(user, group string) int64 {
 	return stamp
 }
 
+// AdditionInterrupted reports whether a user's rights have changed since a back end added them to a group. The user is
+// still a member, but the store has ended the admission.
+func (r *Record) AdditionInterrupted(user, group string) bool {
+	if !r.Any() || !r.has(bucketOf(user), "") {
+		return false
+	}
+	e := r.Known(Removal(user, group))
+	ban, _ := r.find(bucketOf(user), user, "") // also a lifted one
+	return e.Adds() && e.Stamp < max(ban.Stamp, r.RightsEnded(user, group))
+}
+
 // LastMoved implements store.Rights.
 func (r *Record) LastMoved(user, group string) int64 {
 	if !r.has(bucketOf(user), "") {

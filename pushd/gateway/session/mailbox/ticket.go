@@ -78,10 +78,18 @@ func (b *brought) short() string {
 	return strings.Join(texts, ticketSeparator)
 }
 
-// covered returns the groups that a connection's ticket is for. The store has the start of a follow or an addition.
+// isRecorded reports whether the store has a connection's start in a group, so that it needs no ticket: that of a follow,
+// or of an addition until the user's rights change.
+func (ts *tickets) isRecorded(slot uint32, group string, origin router.Origin) bool {
+	return origin == router.ByBackEnd && !slices.ContainsFunc(ts.set.conns.Users(slot), func(user string) bool {
+		return ts.set.node.Router.Revocations.AdditionInterrupted(user, group)
+	})
+}
+
+// covered returns the groups that a connection's ticket is for.
 func (ts *tickets) covered(slot uint32, c *conn.Conn) (groups []string) {
 	for group, origin := range ts.limited(slot, c) {
-		if origin != router.ByBackEnd {
+		if !ts.isRecorded(slot, group, origin) {
 			groups = append(groups, group)
 		}
 	}
@@ -146,13 +154,14 @@ func (ts *tickets) check(slot uint32, c *conn.Conn, b *mailbox, j *joining) {
 		interrupted := t.node.Router.Revocations.Interrupted(user, group)
 		proves := func(p ticket.Proof) bool { return interrupted <= p.After && p.Has(group) }
 		at := slices.IndexFunc(proofs, proves)
-		same = same && (origin == router.ByBackEnd || at == len(proofs)-1 || proves(proofs[len(proofs)-1]))
+		recorded := ts.isRecorded(slot, group, origin)
+		same = same && (recorded || at == len(proofs)-1 || proves(proofs[len(proofs)-1]))
 		wasMember := len(proofs) < len(login.tickets) || slices.ContainsFunc(proofs, func(p ticket.Proof) bool { return p.Has(group) })
 		switch {
 		case at == 0:
 		case at > 0:
 			j.setStart(group, store.Start{Since: proofs[at].Since})
-		case slices.Contains(login.isNew, group) || origin == router.ByBackEnd && !wasMember:
+		case slices.Contains(login.isNew, group) || recorded && !wasMember:
 			j.setStart(group, store.Start{Since: joined, Owed: store.OwedIfMoved})
 		default:
 			j.setStart(group, store.Start{Since: joined})
