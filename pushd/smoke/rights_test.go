@@ -44,7 +44,8 @@ func TestRightsFollowTheModel(t *testing.T) {
 	config := testrights.Config{Nodes: f.Nodes, Key: []byte(rightsKey), Patience: time.Minute,
 		LastRelease: refusal != nil && refusal.Code == "bad_field"}
 	faults := []testrights.Fault{{Name: "a stall", Begin: f.stall}, {Name: "a new gateway", Begin: f.addGateway}, testrights.Restore,
-		{Name: "a restart", Begin: f.restart(syscall.SIGTERM)}, {Name: "a crash", Begin: f.restart(syscall.SIGKILL)}}
+		{Name: "a restart", Begin: f.restart(syscall.SIGTERM)}, {Name: "a crash", Begin: f.restart(syscall.SIGKILL)},
+		testrights.PolicyChange(f.setPolicies)}
 	if seeds <= seedsTogether {
 		testrights.Run(t, config, first, seeds, faults[:testsize.Pick(len(faults), 2)]...)
 		return
@@ -122,6 +123,16 @@ func (f *rightsFleet) Nodes() (all []testrights.Node) {
 		all = append(all, n.Node)
 	}
 	return all
+}
+
+func (f *rightsFleet) setPolicies(toml string) {
+	file := filepath.Join(f.dir, "groups.toml")
+	if err := os.WriteFile(file, []byte(toml), 0o600); err != nil {
+		f.t.Fatal(err)
+	}
+	if out, err := exec.Command(filepath.Join(f.bin, "pushctl"), "--keeper", f.keeper, "config", "set", "groups", file).CombinedOutput(); err != nil {
+		f.t.Fatalf("%v: %s", err, out)
+	}
 }
 
 // awaitAll waits until each node reaches the others and the store.

@@ -64,8 +64,11 @@ func (p *phone) Message(name string) {
 		s.fail("%s gets the unknown message %s", p.name, name)
 		return
 	}
-	if why := p.forbids(s.messages[i]); why != "" {
+	if why := s.forbids(p.device, s.messages[i]); why != "" {
 		s.fail("leak: %s gets %s, although %s", p.name, name, why)
+	}
+	if !s.messages[i].readers[p.user] {
+		s.run.earlier.Add(1)
 	}
 	delete(p.debts, s.messages[i])
 	p.shows[s.messages[i].first] = true
@@ -81,8 +84,7 @@ func (p *phone) Deleted(to, id string) {
 	})
 }
 
-// readHistory asks for earlier messages. No group of a story has an open history, so a page must show none that the
-// device may not get.
+// readHistory asks for earlier messages. A page must show none that the device may not get.
 func (p *phone) readHistory(group string) {
 	client, ok := p.client.(*socket)
 	if !ok || !client.Connected() || p.story.run.isAway(p.node) {

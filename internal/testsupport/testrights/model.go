@@ -15,6 +15,9 @@ type model struct {
 	now      int
 	users    []*user
 	messages []*message
+
+	historyGroup    string // whose policy has, or has had, an open history
+	historyClosedAt int
 }
 
 type user struct {
@@ -43,7 +46,7 @@ type message struct {
 	replacedAt            int
 	mayBeGone             bool // the limit or a restore may have removed it
 	id, user, group, from string
-	stored                bool
+	stored, retained      bool
 	at, deletedAt         int
 	underWay              bool           // some node may get it later than the next call
 	doubtful              bool           // its publish has failed or was repeated, so it stays under way
@@ -70,11 +73,20 @@ type debt struct {
 	seen                      bool // the device has been in the message's group, and has since logged in without it
 }
 
+// showsEarlier reports whether a device may get a message from before its right: a last value, or part of an open history.
+func (s *model) showsEarlier(d *device, m *message) bool {
+	since := func(at int) bool { return at >= d.openedAt }
+	inHistory := m.stored && m.group == s.historyGroup && (s.historyClosedAt == 0 || since(s.historyClosedAt))
+	r := d.user.rights[m.group]
+	return r != nil && (m.retained || inHistory) && (r.holds() || since(r.lostAt))
+}
+
 // forbids returns why a device must not get a message now, or "".
-func (d *device) forbids(m *message) string {
+func (s *model) forbids(d *device, m *message) string {
+	earlier := s.showsEarlier(d, m)
 	before := func(at int) bool { return at != 0 && at < d.openedAt }
 	switch u := d.user; {
-	case !m.readers[u]:
+	case !m.readers[u] && !earlier:
 		return "it is from a time without the right"
 	case before(m.deletedAt):
 		return "it was deleted"
@@ -82,7 +94,7 @@ func (d *device) forbids(m *message) string {
 		return "it was replaced"
 	case u.bannedAt != 0 && u.bannedAt < max(m.at, d.openedAt):
 		return "the user is banned"
-	case before(u.erasedAt) && m.at < u.erasedAt && !m.underWay:
+	case before(u.erasedAt) && m.at < u.erasedAt && !m.underWay && !earlier:
 		return "it is for an account that was erased"
 	case m.group != "" && !u.rights[m.group].holds() && before(u.rights[m.group].lostAt):
 		return "the user has lost the group"

@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
+	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
 )
 
 // Node is a node of the fleet.
@@ -39,6 +40,8 @@ func ReachesFleet(ctx context.Context, api *pushdapi.Client, others int) bool {
 type Fault struct {
 	Name  string
 	Begin func(away func(Node)) (end func())
+
+	setPolicies func(toml string)
 }
 
 // Config describes a fleet that has a store, takes tokens with Key, and has MessagesMax as its inbox.messages_max.
@@ -51,12 +54,18 @@ type Config struct {
 	NewClient func(App) Client
 	// Patience is how long a message may take, and how long a call may keep failing.
 	Patience time.Duration
-	// LastRelease is for a fleet that lacks the erasure of a prefix, pages, edits and deleted frames.
+	// LastRelease is for a fleet that lacks the erasure of a prefix, pages, edits, deleted frames and policies.
 	LastRelease bool
 }
 
 // Restore is the fault that restores a backup from some calls earlier.
 var Restore = Fault{Name: "a restore"}
+
+// PolicyChange opens the history of each story's first group and stores its last value, and then takes both back. set
+// must set the configuration item groups.
+func PolicyChange(set func(toml string)) Fault {
+	return Fault{Name: "a change of policy", setPolicies: set}
+}
 
 const (
 	attemptMax = 30 * time.Second // an erasure waits 10 s for a silent node
@@ -71,6 +80,7 @@ type run struct {
 	stories  []*story
 	witness  witness
 	received atomic.Int64
+	earlier  atomic.Int64 // of those, the messages from before the device's right
 
 	mu    sync.Mutex
 	fault bool
@@ -91,15 +101,45 @@ func Run(t testing.TB, c Config, firstSeed uint64, seeds int, faults ...Fault) {
 	r.act(together, calls)
 	for _, f := range faults {
 		began := time.Now()
-		if f.Begin == nil {
-			r.restore(t)
-		} else {
+		switch {
+		case f.Begin != nil:
 			r.disturb(f)
+		case f.setPolicies == nil:
+			r.restore(t)
+		case !r.LastRelease:
+			r.changePolicy(t, f.setPolicies)
 		}
 		r.act(together, calls)
 		t.Logf("%s and the next calls took %s", f.Name, time.Since(began).Round(time.Second/10))
 	}
 	r.each(together, (*story).end)
+}
+
+func (r *run) changePolicy(t testing.TB, setPolicies func(toml string)) {
+	set := func(toml string, history bool) {
+		setPolicies(toml)
+		for _, n := range r.Nodes() {
+			testwait.For(r.Patience).Until(t, n.Name+" applies the policy", func() bool {
+				policy, err := n.API.GroupPolicy(r.ctx, r.stories[0].groups[0])
+				return err == nil && policy.History == history
+			})
+		}
+	}
+	readHistories := func() {
+		r.each(together, func(s *story) {
+			s.forEach(func(p *phone) {
+				s.join(p)
+				p.readHistory(s.groups[0])
+			})
+		})
+	}
+	r.each(together, func(s *story) { s.step(func() { s.historyGroup = s.groups[0] }, "the history opens") })
+	set("['*:hall']\nhistory = true\nretain = 'stored'", true)
+	readHistories()
+	r.act(together, 8)
+	set("['*:hall']", false)
+	r.each(together, func(s *story) { s.step(func() { s.historyClosedAt = s.now }, "the history is closed") })
+	readHistories()
 }
 
 func (r *run) each(limit int, f func(*story)) {
@@ -227,7 +267,8 @@ func (r *run) report(t testing.TB) {
 	if r.received.Load() == 0 {
 		t.Error("no device has received a message")
 	}
-	t.Logf("%d seeds from %d: devices received %d messages, and %d seeds failed", len(r.stories), r.stories[0].seed, r.received.Load(), len(failed))
+	t.Logf("%d seeds from %d: devices received %d messages, %d of them from before their right, and %d seeds failed",
+		len(r.stories), r.stories[0].seed, r.received.Load(), r.earlier.Load(), len(failed))
 }
 
 // witness has a connection to each node. It shows when a node has passed on all that was stored before.

@@ -20,6 +20,8 @@ func (s *story) send(m *message, stored bool) {
 	send := pushdapi.Send{User: m.user, Group: m.group, From: m.from, Class: "stored"}
 	if !stored {
 		send.Class = pick(s.random, []string{"normal", "normal", "volatile"})
+		m.retained = m.group != "" && s.random.IntN(3) == 0
+		send.Retain = m.retained
 	}
 	if s.random.IntN(3) == 0 {
 		send.EventTime = time.Now().Add(-2 * time.Second).UnixMilli()
@@ -27,7 +29,7 @@ func (s *story) send(m *message, stored bool) {
 	m.name = s.nextName()
 	m.id, m.first = m.name, m
 	send.ID, send.Data = m.id, strconv.AppendQuote(nil, m.name)
-	s.step(func() { s.publish(m) }, "publish %s from %q, %s, event_time %d", describe(m), m.from, send.Class, send.EventTime)
+	s.step(func() { s.publish(m) }, "publish %s from %q, %s, event_time %d, retain %t", describe(m), m.from, send.Class, send.EventTime, send.Retain)
 	confirmed := true
 	s.retry(func(ctx context.Context, n Node) error {
 		r, err := n.API.Send(ctx, send)
