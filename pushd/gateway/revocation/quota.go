@@ -14,11 +14,15 @@ const memoryDivisor = 8
 // class is the entries of one call.
 type class struct {
 	name    string
-	eighths int64 // of the record's memory, beyond which the class is refused
+	urgency urgency
 }
 
+// urgency gives some classes the eighths of the record's memory up to limit. Its entries can always fill the eighths
+// from floor on, even if the others have exceeded their limit, as after a start with less memory.
+type urgency struct{ floor, limit int64 }
+
 func classOf(e *Entry) class {
-	const routine, frequent, urgent = 4, 7, 8
+	routine, frequent, urgent := urgency{0, 4}, urgency{4, 7}, urgency{7, 8}
 	switch kind := e.Kind(); {
 	case kind == KindBan && e.Effect == Revoked:
 		return class{"bans", urgent}
@@ -54,6 +58,7 @@ func (k quotaKey) String() string {
 type quota struct {
 	key     quotaKey
 	used    int64
+	bytes   int64
 	refused bool // an entry was refused since FullQuotas last found space
 }
 
@@ -71,19 +76,29 @@ func (r *Record) quotaOf(e *Entry) uint16 {
 	return uint16(i)
 }
 
-// exceedsMemory reports whether a class is refused when the record takes some bytes.
-func (r *Record) exceedsMemory(c class, bytes int64) bool {
-	return r.config.MemoryLimit > 0 && bytes > r.config.MemoryLimit/memoryDivisor/8*c.eighths
+// exceedsMemory reports whether an urgency is refused once it has grown by some bytes. The caller holds r.mu.
+func (r *Record) exceedsMemory(u urgency, growth int64) bool {
+	eighth := r.config.MemoryLimit / memoryDivisor / 8
+	return eighth > 0 && r.bytes+growth > eighth*u.limit && r.bytesOf(u)+growth > eighth*(u.limit-u.floor)
+}
+
+func (r *Record) bytesOf(u urgency) (bytes int64) {
+	for _, q := range r.quotas {
+		if q.key.urgency == u {
+			bytes += q.bytes
+		}
+	}
+	return bytes
 }
 
 // hasSpace reports whether the quotas and the memory allow further entries. The caller holds r.mu.
 func (r *Record) hasSpace(entries []Entry) bool {
-	bytes, added := r.bytes, map[uint16]int64{}
+	bytes, added := int64(0), map[uint16]int64{}
 	for i := range entries {
 		index := r.quotaOf(&entries[i])
 		added[index]++
 		bytes += entries[i].pack().cost()
-		if q := &r.quotas[index]; q.used+added[index] > r.config.Knobs.Max.Get() || r.exceedsMemory(q.key.class, bytes) {
+		if q := &r.quotas[index]; q.used+added[index] > r.config.Knobs.Max.Get() || r.exceedsMemory(q.key.urgency, bytes) {
 			q.refused = true
 			return false
 		}
@@ -100,7 +115,7 @@ func (r *Record) FullQuotas() (full []string, byMemory bool) {
 	limit := r.config.Knobs.Max.Get()
 	for i := range r.quotas {
 		q := &r.quotas[i]
-		lacksMemory := r.exceedsMemory(q.key.class, r.bytes+r.bytes/9)
+		lacksMemory := r.exceedsMemory(q.key.urgency, r.bytes/9)
 		q.refused = q.refused && (q.used >= limit-limit/10 || lacksMemory)
 		if q.refused {
 			full, byMemory = append(full, q.key.String()), byMemory || lacksMemory

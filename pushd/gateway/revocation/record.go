@@ -209,6 +209,7 @@ func (r *Record) account(p *part, e *Entry, n int64) packed {
 	item := e.pack()
 	r.count.Add(n)
 	r.quotas[e.quota].used += n
+	r.quotas[e.quota].bytes += n * item.cost()
 	r.bytes += n * item.cost()
 	p.digest ^= e.hash()
 	return item

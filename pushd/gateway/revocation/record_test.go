@@ -176,6 +176,19 @@ func TestRoutineEntriesLeaveMemoryForUrgentOnes(t *testing.T) {
 	}
 }
 
+func TestUrgentEntriesFitBesideTooManyRoutineOnes(t *testing.T) {
+	r := open(t, "")
+	for i := range 30_000 {
+		give(t, r, Logout(fmt.Sprint(i), 1), time.Hour)
+	}
+	r.config.MemoryLimit = r.bytes * memoryDivisor / 2 // the node has restarted with less memory
+	if err := r.Give(new(Logout("ann", 1)), time.Hour); err != ErrFull {
+		t.Errorf("a logout gives %v", err)
+	}
+	give(t, r, Removal("ann", "room"), 0)
+	give(t, r, Erasure("bob"), 0)
+}
+
 func TestLiftedBanStaysLiftedAfterAnErasure(t *testing.T) {
 	r := open(t, "")
 	ban := give(t, r, Ban("ann"), time.Hour)
