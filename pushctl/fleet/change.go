@@ -86,6 +86,9 @@ func (ch *change) submit(f *app.Fleet, c *cli.Context) error {
 	if err = cmp.Or(err, behind(a)); err != nil {
 		return err
 	}
+	if err := awaitStoreLimits(f, c, knobsOf(ch.Changes), ask); err != nil {
+		return err
+	}
 	return awaitSettingsOf(f, c, knobsOf(ch.Changes), ask)
 }
 

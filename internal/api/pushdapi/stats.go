@@ -187,6 +187,7 @@ type Retention struct {
 	Messages   int64   `json:"messages_max"` // per user or group
 	AgeSeconds float64 `json:"age_max_seconds"`
 	Bytes      int64   `json:"bytes_max"`
+	Raising    bool    `json:"raising,omitempty"` // the node's knobs or policies have higher limits, which the store is about to get
 }
 
 // Store is a node that keeps stored messages.

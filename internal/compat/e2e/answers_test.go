@@ -152,12 +152,9 @@ func TestAFleetBackupHasPoliciesLastValuesAndAnswers(t *testing.T) {
 	n.Eventually("the item is set", func() bool {
 		return n.Command(t.Context(), bin, "--keeper", old.keeperArgs[5], "config", "set", "groups", file("groups", "[chat]\nretain = 'stored'\nmessages_max = 500"), "--wait", "1m").Run() == nil
 	})
-	n.Eventually("the store has the limit", func() bool {
-		for range 20 {
-			n.Store(`"group":"chat"`, rand.Text(), "0")
-		}
-		return strings.Count(n.Call("GET", "/v1/groups/chat/messages?n=500", ""), `"data"`) >= 120
-	})
+	for range 120 { // the store has the higher limit when the command returns
+		n.Store(`"group":"chat"`, rand.Text(), "0")
+	}
 	n.Call("POST", "/v1/send", `{"group":"chat","retain":true,"data":"kept"}`)
 	stream := n.Command(t.Context(), bin, "--node", n.AdminSocket(), "send", "--group", "chat", "--class", "stored", "--stream")
 	stream.Stdin = strings.NewReader("piped\ntext")

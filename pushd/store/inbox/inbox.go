@@ -283,6 +283,9 @@ func (b *Inbox) Fault() error { return cmp.Or(b.Log.Fault(), b.Writer.Fault(), b
 // Figures returns the metrics since Start.
 func (b *Inbox) Figures() pushdapi.Inbox {
 	f := pushdapi.Inbox{Ready: b.Fault() == nil, Forwarder: b.Feed.Forwarder(), Retention: b.Log.Retention().Figures()}
+	if info := b.Log.Info(); info != nil && f.Retention != nil {
+		f.Retention.Raising = b.Provisioner.Raising(info)
+	}
 	b.Writer.Report(&f)
 	b.Backlog.Report(&f)
 	return f
