@@ -221,6 +221,7 @@ export function withHistory<T extends WithHistory>(subscribe: (handlers: Subscri
   async function fill(gap: Gap & Frame): Promise<void> {
     // A gap after the connection's position concerns no ordinary group messages, but may concern presence.
     const onlyStored = !!gap.onlyStored || !!gap.after && !options.onPresence;
+    if (typeof options.history === "number" && !delivered.loaded && !delivered.after) await load().catch(() => undefined); // or the fill would begin with the oldest line
     const isRestored = delivered.restored(); // the store may have lost newer lines, so such a line shows a real gap
     let report: Promise<unknown> | undefined;
     current = false;

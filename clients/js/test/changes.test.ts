@@ -140,3 +140,20 @@ for (const history of [1, true]) {
     assert.equal([...lines].join(" "), "a,new c,old d,old e,old f,old");
   });
 }
+
+test("a gap before the first load brings only the newest lines", async () => {
+  const seen: string[] = [], lines = ["a", "b", "c"].map((id, i) => ({ seq: i + 1, id, time: i + 1, data: 0 }));
+  const history = (query?: { after?: number } | number): Promise<never> => {
+    const after = typeof query === "object" ? query.after : query;
+    return Promise.resolve({ messages: lines.slice(after ?? -1), more: false, missed: false } as never);
+  };
+  let live: SubscriptionOptions = {}, join = (): void => undefined;
+  const room = withHistory(handlers => {
+    live = handlers;
+    return { ready: new Promise<void>(resolve => { join = resolve; }), pos: "", close: () => undefined, history };
+  }, { ...into(seen), history: 1 }, () => false, () => false);
+  const gap = live.onGap?.({ reason: "replay" });
+  join();
+  await Promise.all([gap, room.ready]);
+  assert.deepEqual(seen, ["c", "replay"]);
+});
