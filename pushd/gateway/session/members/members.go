@@ -158,8 +158,12 @@ func (m *Set) SubscribeAll(slot uint32, c *conn.Conn, subscriptions []wire.Subsc
 // Bind joins a group, or adds a reason to a membership that exists.
 func (m *Set) Bind(slot uint32, c *conn.Conn, group string, origin router.Origin) error {
 	fresh, err := m.add(slot, c, group, origin, nil)
-	if !fresh {
+	if err != nil {
 		return err
+	}
+	if !fresh {
+		m.positions.Logs().Cover(slot, c, group)
+		return nil
 	}
 	m.attend(slot, c, group, true)
 	resumes := m.positions.Logs().Assigned(slot, c, group)

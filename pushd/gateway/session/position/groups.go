@@ -36,11 +36,8 @@ func (g *Subscriptions) Subscribe(slot uint32, c *conn.Conn, s wire.Subscription
 // Assigned starts the implicit subscription to a group that a connection has just joined, or to broadcasts. It reports
 // whether the replay makes the group's last value unnecessary.
 func (g *Subscriptions) Assigned(slot uint32, c *conn.Conn, group string) (resumes bool) {
-	if group != recent.Broadcasts && output.MayHaveSum(c) && !g.hasSum(slot, c) && !c.Is(conn.FlagCheckUser) {
-		g.setSumState(slot, sumState{unknownPosition}) // without a sum, its client could not learn that it has lost the group
-		if g.login == nil {                            // a login ends with the broadcasts
-			g.Assigned(slot, c, recent.Broadcasts)
-		}
+	if group != recent.Broadcasts {
+		g.needSum(slot, c)
 	}
 	summed := g.hasSum(slot, c)
 	if !summed && !c.Is(conn.FlagAllPositions) {
@@ -61,6 +58,32 @@ func (g *Subscriptions) Assigned(slot uint32, c *conn.Conn, group string) (resum
 	}
 	g.start(slot, c, r, position)
 	return r.bySum || position != "" && !subscribes
+}
+
+// Cover takes a subscription into the sum when its group is also assigned. The client may end the subscription, and
+// could then not learn that it has lost the group.
+func (g *Subscriptions) Cover(slot uint32, c *conn.Conn, group string) {
+	if !output.MayHaveSum(c) || g.login != nil || g.inSum(c, group) {
+		return
+	}
+	r := g.toGroup(slot, group)
+	if r == nil {
+		g.Assigned(slot, c, group)
+	} else if g.needSum(slot, c) {
+		r.summed, r.owesPosition = true, true
+		g.notePosition(slot, c, r, unknownPosition)
+	}
+}
+
+// needSum begins a sum, without which a client could not learn that it has lost a group. It reports whether there is one.
+func (g *Subscriptions) needSum(slot uint32, c *conn.Conn) bool {
+	if output.MayHaveSum(c) && !g.hasSum(slot, c) && !c.Is(conn.FlagCheckUser) {
+		g.setSumState(slot, sumState{unknownPosition})
+		if g.login == nil { // a login ends with the broadcasts
+			g.Assigned(slot, c, recent.Broadcasts)
+		}
+	}
+	return g.hasSum(slot, c)
 }
 
 // loginResumes reports whether a login is under way whose client has sent a position.
