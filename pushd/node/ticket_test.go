@@ -163,3 +163,54 @@ func TestAddedMemberKeepsStoredMessagesAfterAChangeOfRights(t *testing.T) {
 		t.Errorf("from %s, the client gets %q", pos, got)
 	}
 }
+
+func TestLiftedRemovalEndsOnlyTheTicketsFromBeforeIt(t *testing.T) {
+	t.Parallel()
+	n := startWithTokens(t, withInbox)
+	visit := func(token string) (pos string) {
+		c := read(t, n, "resume=1&token="+token, 0)
+		storeToGroup(t, n, "room", "seen")
+		c.nextMessage("seen")
+		defer c.leave(n)
+		return c.pos()
+	}
+	before := visit(signed(claims{"sub": "ann", "groups": []string{"room"}}))
+	changeMember(t, n, http.MethodDelete, "room", "ann")
+	storeToGroup(t, n, "room", "secret")
+	token := signed(claims{"sub": "ann", "groups": []string{"room"}, "iat": time.Now().Add(2 * time.Second).Unix()})
+	after := visit(token)
+	storeToGroup(t, n, "room", "missed")
+	changeMember(t, n, http.MethodPut, "room", "ann")
+	resume := func(pos string) []string {
+		return storedAndGaps(t, n, read(t, n, "resume=1&last="+pos+"&token="+token, 0), "room")
+	}
+	if got := resume(after); !slices.Contains(got, "missed") {
+		t.Errorf("a position from after the removal gives %q", got)
+	}
+	if got := resume(before); slices.Contains(got, "secret") || !slices.Contains(got, "gap") {
+		t.Errorf("a position from before the removal gives %q", got)
+	}
+}
+
+func TestSubscriberWhoAlsoFollowsLearnsOfTheEndOfTheFollow(t *testing.T) {
+	t.Parallel()
+	n := startWithTokens(t, withInbox)
+	login := "resume=1&gaps=lost&token=" + signed(claims{"sub": "ann", "binds": []string{"room"}})
+	c := read(t, n, login+"&subscribe=room", 0)
+	storeToGroup(t, n, "room", "first")
+	c.skipTo("first")
+	if _, err := n.API.Follow(t.Context(), "ann", "room"); err != nil {
+		t.Fatal(err)
+	}
+	publishText(t, n, pushdapi.Send{Group: "room"}, "second")
+	c.skipTo("second")
+	storeToGroup(t, n, "room", "third")
+	c.skipTo("third")
+	pos := c.pos()
+	c.leave(n)
+	publishText(t, n, pushdapi.Send{Group: "room"}, "withheld")
+	if _, err := n.API.Unfollow(t.Context(), "ann", "room"); err != nil {
+		t.Fatal(err)
+	}
+	read(t, n, login+"&last="+pos, 0).next(`"type":"gap"`)
+}

@@ -91,6 +91,15 @@ func Unfollow(user, group string) Entry {
 	return Entry{User: user, Subject: unfollowPrefix + group, Effect: Revoked}
 }
 
+// formerRemoval returns the entry that keeps the time of a removal which has been lifted. It is stored and erased like
+// the end of a follow, of a group that cannot exist.
+func formerRemoval(user, group string) Entry { return Unfollow(user, "\x00"+group) }
+
+// formerGroup returns the group of a formerRemoval, and false for any other entry.
+func (e *Entry) formerGroup() (string, bool) {
+	return strings.CutPrefix(e.Subject, unfollowPrefix+"\x00")
+}
+
 // Erasure returns the entry for an erased user. It has only hashes of the name, and replaces the user's earlier entries
 // except for a ban, and the logouts whose time has not ended.
 func Erasure(user string) Entry {

@@ -150,9 +150,7 @@ func (r *Record) Interrupted(user, group string) int64 {
 	}
 	stamp := r.RightsEnded(user, group)
 	if r.has(bucketOf(user), "") {
-		if e := r.Known(Removal(user, group)); e.Effect != Added {
-			stamp = max(stamp, e.Stamp)
-		}
+		stamp = max(stamp, r.Known(formerRemoval(user, group)).Stamp)
 	}
 	return stamp
 }

@@ -176,6 +176,14 @@ func (r *Record) put(e Entry) (news bool) {
 	if erasure, ok := r.erasureOf(e.User); ok && e.erasedBy(&erasure) {
 		return false
 	}
+	if group, ok := e.formerGroup(); ok {
+		if removal := r.Known(Removal(e.User, group)); removal.Effect == Revoked && removal.Stamp >= e.Stamp {
+			return false
+		}
+	}
+	if e.Kind() == KindGroup {
+		defer r.keepRemovalTime(r.Known(e), e)
+	}
 	if !r.replace(e) {
 		return false
 	}
@@ -186,6 +194,21 @@ func (r *Record) put(e Entry) (news bool) {
 		r.dropErased(&e)
 	}
 	return true
+}
+
+// keepRemovalTime follows the meeting of two entries about a user's group. The record has a formerRemoval only while a
+// later lift or addition hides the removal, so the result is the same in any order. The caller holds r.mu.
+func (r *Record) keepRemovalTime(earlier, later Entry) {
+	former := formerRemoval(later.User, later.Subject)
+	if earlier.replaces(&later) {
+		earlier, later = later, earlier
+	}
+	if known := r.Known(former); later.Effect == Revoked && known.Stamp != 0 && known.Stamp <= later.Stamp {
+		r.drop([]Entry{known})
+	} else if later.Effect != Revoked && earlier.Effect == Revoked {
+		former.Stamp = earlier.Stamp
+		r.putAndSave(former)
+	}
 }
 
 // replace puts an entry in the place of an earlier one about its subject. The caller holds r.mu.

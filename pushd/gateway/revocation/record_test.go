@@ -100,10 +100,30 @@ func TestAdditionEndsButKeepsARemovalLifted(t *testing.T) {
 		}
 		time.Sleep(2 * time.Hour)
 		r.Sweep()
-		if r.Adopt(removal) || r.Groups("ann") != nil || r.count.Load() != 1 {
+		if r.Adopt(removal) || r.Groups("ann") != nil || r.count.Load() != 2 || r.Interrupted("ann", "staff") != removal.Stamp {
 			t.Errorf("after orders.ttl: %+v", r.Select(func(*Entry) bool { return true }))
 		}
 	})
+}
+
+func TestCopyOfALiftHasTheLatestRemovalInAnyOrder(t *testing.T) {
+	ahead := open(t, "")
+	first := give(t, ahead, Removal("ann", "staff"), 0)
+	give(t, ahead, first.Lift(), 0)
+	second := give(t, ahead, Removal("ann", "staff"), 0)
+	give(t, ahead, second.Lift(), 0)
+	entries := ahead.Select(func(*Entry) bool { return true })
+	for range 2 {
+		behind := open(t, "")
+		behind.Adopt(first)
+		slices.Reverse(entries)
+		for _, e := range entries {
+			behind.Adopt(e)
+		}
+		if got := behind.Interrupted("ann", "staff"); got != second.Stamp || !slices.Equal(behind.Digests(), ahead.Digests()) {
+			t.Errorf("the removal is from %d, want %d", got, second.Stamp)
+		}
+	}
 }
 
 func TestApplicationsAndCallsHaveTheirOwnQuotas(t *testing.T) {
