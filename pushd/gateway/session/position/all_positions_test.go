@@ -78,3 +78,12 @@ func TestGapEndsAPoll(t *testing.T) {
 	r.SendLogged("team", 1)
 	p.expect(300, "gap") // the connection's deadline is shorter
 }
+
+func TestSubscriptionResumesFromAPositionInTheOtherParameter(t *testing.T) {
+	t.Parallel()
+	r := sessiontest.New(t)
+	position := r.Stream("user=bob&subscribe=room", "").ExpectType("position").Str("gpos")
+	r.SendLogged("room", 1)
+	e := &eventSource{Client: r.WS("user=ann&resume=1&gaps=lost&gpos=@&subscribe=room&gpos=room@" + position)}
+	e.expect("1")
+}

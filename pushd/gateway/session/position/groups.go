@@ -22,6 +22,9 @@ func (g *Subscriptions) Subscribe(slot uint32, c *conn.Conn, s wire.Subscription
 		r.implicit = r.bySum || r.uncovered
 		return
 	}
+	if s.Position == "" && g.login != nil {
+		s.Position = g.login.GroupPositions[s.Group]
+	}
 	r := &subscription{name: recent.Name{Text: s.Group}, reason: refusal}
 	if g.login != nil && g.hasSum(slot, c) {
 		r.summed = refusal == "" && (!choosesPositions(g.login) || g.inSum(c, s.Group))
