@@ -87,15 +87,32 @@ func (p *Broker) fetchAnswer(ctx context.Context, key answers.Key) (complete boo
 	if !p.hasPeers() {
 		return true
 	}
+	states, silent := p.askForAnswer(ctx, key)
+	for _, s := range states {
+		p.mergeAnswer(s)
+	}
+	peers := p.peers()
+	return !slices.ContainsFunc(silent, func(node string) bool { return slices.Contains(peers, node) })
+}
+
+func (p *Broker) askForAnswer(ctx context.Context, key answers.Key) (states []answers.State, silent []string) {
 	responses, silent := p.Holders.Ask(ctx, holderRequest{State: answers.State{Key: key}}.question())
 	for _, text := range responses {
 		var s *answers.State
 		if json.Unmarshal(text, &s) == nil && s != nil && s.Key == key {
-			p.mergeAnswer(*s)
+			states = append(states, *s)
 		}
 	}
-	peers := p.peers()
-	return !slices.ContainsFunc(silent, func(node string) bool { return slices.Contains(peers, node) })
+	return states, silent
+}
+
+// wasFinished reports whether another node knows that the back end has ended an answer.
+func (p *Broker) wasFinished(ctx context.Context, key answers.Key) bool {
+	if !p.hasPeers() {
+		return false
+	}
+	states, _ := p.askForAnswer(ctx, key)
+	return slices.ContainsFunc(states, func(s answers.State) bool { return s.Last != 0 && !s.Abandoned })
 }
 
 // holdAnswer subscribes to an answer's group, and then fetches the earlier text if there can be any.
@@ -107,7 +124,9 @@ func (p *Broker) holdAnswer(ctx context.Context, key answers.Key, fetch bool) bo
 	if fetch {
 		p.fetchAnswer(ctx, key) // two nodes have the text, so one may be silent
 	}
-	p.Router.Answers.Hold(key)
+	if p.Router.Answers.Hold(key) && p.Holders.Refreshed != nil {
+		p.Holders.Refreshed(key.Group)
+	}
 	return true
 }
 

@@ -105,6 +105,7 @@ func (p *Broker) SweepAnswers(stop <-chan struct{}) {
 		case <-pulse.After(time.Second):
 		}
 		work := p.Router.Answers.Sweep(p.peers())
+		inParallel(work.Doubted, func(key answers.Key) { p.holdAnswer(ctx, key, true) })
 		inParallel(work.Unpaired, func(key answers.Key) { p.findPartner(ctx, key) })
 		inParallel(work.Endings, func(e answers.Ending) { p.publishEnding(ctx, e) })
 	}
@@ -112,6 +113,10 @@ func (p *Broker) SweepAnswers(stop <-chan struct{}) {
 
 // publishEnding stores the text first, because the frame tells the other holders that the answer has ended.
 func (p *Broker) publishEnding(ctx context.Context, e answers.Ending) {
+	if e.Finished != nil && p.wasFinished(ctx, e.Key) { // while this node was cut off
+		p.Router.Answers.Published(e.Key)
+		return
+	}
 	for _, m := range []*message.Message{e.Finished, e.Frame} {
 		if m == nil {
 			continue

@@ -70,6 +70,9 @@ func (n *Node) buildCatchUp(ask func(ctx context.Context, node, question string)
 		Applied: func(ctx context.Context) {
 			_ = n.revocations.Sync() // a failure is reported as a problem
 			n.applying.Await(ctx)
+			if n.catchUp.Holds() || n.catchUp.Behind() {
+				n.shared.Router.Answers.Doubt()
+			}
 		}})
 	n.relay.Held = n.holdsMessages
 	n.fleet.SetWatcher(n.catchUp)

@@ -81,6 +81,7 @@ type answer struct {
 	Touched  time.Time
 
 	announced time.Time
+	withheld  bool   // a member waits for the text until the node holds the answer
 	head      []byte // the tail of the answer without text, once a deletion may cover it
 	early     map[uint32][]byte
 }
@@ -262,8 +263,8 @@ func (t *Table) Arrived(m *message.Message) Verdict {
 	return Verdict{Lacks: a.isOpen() && a.lacksText()}
 }
 
-// SoFar returns the tails of the frames that give a member the open answers of a group. stale says that the node does
-// not hold all of them.
+// SoFar returns the tails of the frames that give a member the open answers of a group. stale says that it has left
+// out an answer that the node does not hold, and that may have ended.
 func (t *Table) SoFar(group string) (tails [][]byte, stale bool) {
 	if t.Open() == 0 {
 		return nil, false
@@ -272,8 +273,9 @@ func (t *Table) SoFar(group string) (tails [][]byte, stale bool) {
 	defer t.mu.Unlock()
 	for _, a := range slices.Clone(t.open[group]) {
 		t.checkDeleted(a)
-		stale = stale || a.isOpen() && !a.Held
-		if a.isOpen() && a.Count > 0 {
+		if a.isOpen() && !a.Held {
+			stale, a.withheld = true, true
+		} else if a.isOpen() && a.Count > 0 {
 			m := a.message(a.Text)
 			m.Chunk = message.Chunk{IsFrame: true, Number: a.Count}
 			tails = append(tails, m.AppendTail(nil, nil))

@@ -61,8 +61,22 @@ func (t *Table) Listen(k Key) {
 	})
 }
 
-// Hold notes that the node has the text from before its subscription.
-func (t *Table) Hold(k Key) { t.change(k, func(a *answer) { a.Held = true }) }
+// Hold notes that the node has the text from before its subscription. It reports whether a member waits for that text.
+func (t *Table) Hold(k Key) (awaited bool) {
+	t.change(k, func(a *answer) { awaited, a.Held, a.withheld = a.withheld, true, false })
+	return awaited
+}
+
+// Doubt makes the node fetch its open answers again, because it may have missed their ends.
+func (t *Table) Doubt() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for _, open := range t.open {
+		for _, a := range open {
+			a.Held = false
+		}
+	}
+}
 
 // Pair notes which other node holds an answer, or "" for none.
 func (t *Table) Pair(k Key, partner string) {

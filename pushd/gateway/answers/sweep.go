@@ -18,6 +18,7 @@ type Ending struct {
 type Work struct {
 	Endings  []Ending // each is returned again until Published
 	Unpaired []Key    // answers that need another partner
+	Doubted  []Key    // answers that the node must fetch again
 }
 
 // Sweep ends the abandoned and the deleted answers, and forgets old ones. peers are the other nodes that this node
@@ -38,6 +39,9 @@ func (t *Table) Sweep(peers []string) (w Work) {
 		if t.all[a.Key] == a && a.isOpen() && a.Pairs && len(peers) > 0 && !slices.Contains(peers, a.Partner) {
 			w.Unpaired = append(w.Unpaired, a.Key)
 		}
+		if t.all[a.Key] == a && a.isOpen() && a.Listens && !a.Held && a.Count > 0 {
+			w.Doubted = append(w.Doubted, a.Key)
+		}
 	}
 	for _, a := range t.owed {
 		t.checkDeleted(a)
@@ -57,7 +61,7 @@ func (t *Table) checkIdle(a *answer, idle time.Duration) {
 		a.Incomplete, a.Abandoned, a.Count, a.Writes = true, true, last, true
 		t.end(a, last)
 		t.owe(a)
-	case idle >= limit+announceEvery+2*partnerDelay, a.Held && a.Count == 0 && idle >= limit: // its holders are gone, or no chunk was accepted
+	case idle >= limit+announceEvery+2*partnerDelay && (!a.Listens || a.Count == 0), a.Held && a.Count == 0 && idle >= limit: // its holders are gone, or no chunk was accepted
 		t.close(a)
 		delete(t.all, a.Key)
 	}
