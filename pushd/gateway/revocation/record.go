@@ -11,6 +11,8 @@ package revocation
 import (
 	"errors"
 	"log/slog"
+	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -89,7 +91,7 @@ type Record struct {
 	swept   int64 // the minute of the last sweep
 	dropped bool  // the file has entries that have expired or were erased
 
-	erasedPrefix bool // see dropErasedPrefixes
+	erasedPrefixes []string // whose entries have yet to be dropped
 }
 
 // Open reads the record's file, which need not exist. It fails if the file cannot be read or has a later format.
@@ -241,7 +243,7 @@ func (r *Record) account(p *part, e *Entry, n int64) packed {
 // dropErased removes the entries that an erasure replaces. The caller holds r.mu.
 func (r *Record) dropErased(erasure *Entry) {
 	if erasure.Subject == erasedPrefixSubject {
-		r.erasedPrefix = true
+		r.erasedPrefixes = append(r.erasedPrefixes, erasure.User)
 		return
 	}
 	var erased []Entry
@@ -256,16 +258,21 @@ func (r *Record) dropErased(erasure *Entry) {
 // dropErasedPrefixes removes the entries that erasures of prefixes replace. That takes a pass over all entries, so the
 // erasures since the last call share one.
 func (r *Record) dropErasedPrefixes() {
+	const comparedMax = 100 // prefixes; a lookup costs about as much as so many comparisons
 	r.mu.Lock()
-	due := r.erasedPrefix
-	r.erasedPrefix = false
+	due := r.erasedPrefixes
+	r.erasedPrefixes = nil
 	r.mu.Unlock()
-	if due {
-		r.dropWhere(func(e *Entry) bool {
-			erasure := r.latestOfPrefixes(e.User, erasedPrefixSubject)
-			return erasure.Stamp != 0 && e.erasedBy(&erasure)
-		})
+	if len(due) == 0 {
+		return
 	}
+	r.dropWhere(func(e *Entry) bool {
+		if len(due) <= comparedMax && !slices.ContainsFunc(due, func(prefix string) bool { return strings.HasPrefix(e.User, prefix) }) {
+			return false
+		}
+		erasure := r.latestOfPrefixes(e.User, erasedPrefixSubject)
+		return erasure.Stamp != 0 && e.erasedBy(&erasure)
+	})
 }
 
 // dropWhere removes the entries for which a function is true. The function may read the record.
