@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"slices"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/deletion"
@@ -85,7 +86,9 @@ func (r *Reader) skipThinned(ctx context.Context, q *request, p *part, l limits)
 	}
 	after := max(q.got.From, p.since, max(1, l.first)-1)
 	t, err := r.thinningOf(ctx, p.subject, after, l.count.DeliveryRule())
-	if err != nil || len(t.hidden) == 0 {
+	// A sweep may have removed the deleted messages since they were counted.
+	isHidden := func(m store.Message) bool { return r.config.Deletions.Hides(&m) }
+	if err != nil || len(t.hidden) == 0 && !slices.ContainsFunc(p.messages, isHidden) {
 		return err
 	}
 	p.rule, p.hidden, p.since = keepNewest(math.MaxInt32), t.hidden, max(after, t.displaced)
@@ -95,8 +98,10 @@ func (r *Reader) skipThinned(ctx context.Context, q *request, p *part, l limits)
 	if t.displaced == 0 { // a burst may have displaced messages before they were read
 		t, err = r.thinningOf(ctx, p.subject, after, l.count.DeliveryRule())
 	}
-	q.got.Missed = q.got.Missed || t.displaced != 0
-	return err
+	if q.got.Missed = q.got.Missed || t.displaced != 0; err != nil {
+		return err
+	}
+	return r.skipDisplaced(ctx, q, p) // that sweep has noted what they had displaced
 }
 
 // recount corrects the result of keptOf for the users whose records at the limit include deleted messages.
