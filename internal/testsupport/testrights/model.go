@@ -230,6 +230,18 @@ func (s *model) excuse(users []*user, which func(*message, *debt) bool) {
 	}
 }
 
+// closeHistory takes back the right to a group's earlier messages. A device needed no proof of its join until now, so a gap
+// may stand for its messages until it has logged in again.
+func (s *model) closeHistory() {
+	s.historyClosedAt = s.now
+	s.excuse(s.users, func(m *message, d *debt) bool { return m.group == s.historyGroup && !d.byFollow })
+	for _, u := range s.users {
+		for _, d := range u.devices {
+			d.unrecorded = true
+		}
+	}
+}
+
 // gain must precede a new right.
 func (s *model) gain(u *user, group string) {
 	for _, m := range s.messages {

@@ -138,7 +138,7 @@ func (r *run) changePolicy(t testing.TB, setPolicies func(toml string)) {
 	readHistories()
 	r.act(together, 8)
 	set("['*:hall']", false)
-	r.each(together, func(s *story) { s.step(func() { s.historyClosedAt = s.now }, "the history is closed") })
+	r.each(together, func(s *story) { s.step(s.closeHistory, "the history is closed") })
 	readHistories()
 }
 
