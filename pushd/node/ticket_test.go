@@ -65,6 +65,9 @@ func TestTicketsDecideOnTheStoredMessagesOfAnAbsence(t *testing.T) {
 			}
 			storeToGroup(t, n, "room0", "old room")
 			storeToGroup(t, n, "new", "new room")
+			witness := resumeAs(t, n, "witness", "", "other") // a join counts from the messages that the node has read
+			storeToGroup(t, n, "other", "read")
+			witness.skipTo(`"data":"read"`)
 			if s.edit != nil {
 				pos = s.edit(pos)
 			}

@@ -2,6 +2,7 @@ package backlog
 
 import (
 	"context"
+	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
@@ -38,7 +39,12 @@ func (r *Reader) readCopy(ctx context.Context, parts []*part) {
 }
 
 // list calls each with every message of a subject after a position. rule is that of readcopy.Query.
-func (r *Reader) list(ctx context.Context, subject string, after uint64, rule surplus.Rule, each func(*store.Message)) (err error) {
+func (r *Reader) list(ctx context.Context, subject string, after uint64, rule surplus.Rule, each func(*store.Message)) error {
+	return r.listConfirmed(ctx, subject, after, 0, rule, each)
+}
+
+// listConfirmed is list, and includes all messages up to the position confirmed, even if a replica lags.
+func (r *Reader) listConfirmed(ctx context.Context, subject string, after, confirmed uint64, rule surplus.Rule, each func(*store.Message)) (err error) {
 	for left := 1; left > 0; {
 		query := readcopy.Query{Subject: subject, After: after, Count: rangeMessages, Bytes: rangeBytes, Rule: rule}
 		result := r.config.Copy.Read(ctx, query)[0]
@@ -50,11 +56,15 @@ func (r *Reader) list(ctx context.Context, subject string, after uint64, rule su
 			after = max(after, result.Upto)
 		}
 	}
-	for left := uint64(1); left > 0 && err == nil; {
+	for more, began := true, time.Now(); more && err == nil; {
+		var left uint64
 		left, err = r.client.GetRange(ctx, subject, after, rangeMessages, rangeBytes, func(d streams.Direct) {
 			after = d.Seq
 			each(new(d.Message()))
 		})
+		if more = left > 0; !more && err == nil {
+			more, err = r.awaitReplica(ctx, subject, after, confirmed, began)
+		}
 	}
 	return err
 }

@@ -89,16 +89,26 @@ func (d *descent) readLog(ctx context.Context, after uint64) (newer int, err err
 			return newer + int(left), err
 		case left > 0:
 			continue
-		case after >= d.confirmed:
-			return 0, nil
 		}
-		_, next, err := d.reader.client.GetFromLeader(ctx, streams.Messages, streams.NextOf(d.subject, after))
-		switch {
-		case err != nil || next == 0 || next > d.confirmed:
+		if lags, err := d.reader.awaitReplica(ctx, d.subject, after, d.confirmed, began); !lags {
 			return 0, err
-		case time.Since(began) > streams.RequestTimeout:
-			return 0, store.ErrUnavailable
 		}
-		streams.Sleep(ctx, streams.ReadyPoll) // the replica lags
 	}
+}
+
+// awaitReplica follows a read that has ended at a position. If the subject has a later record up to confirmed, the
+// replica lags: it then waits a moment, and the caller must read on.
+func (r *Reader) awaitReplica(ctx context.Context, subject string, after, confirmed uint64, began time.Time) (lags bool, _ error) {
+	if after >= confirmed {
+		return false, nil
+	}
+	_, next, err := r.client.GetFromLeader(ctx, streams.Messages, streams.NextOf(subject, after))
+	switch {
+	case err != nil || next == 0 || next > confirmed:
+		return false, err
+	case time.Since(began) > streams.RequestTimeout:
+		return false, store.ErrUnavailable
+	}
+	streams.Sleep(ctx, streams.ReadyPoll)
+	return true, nil
 }

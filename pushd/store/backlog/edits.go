@@ -82,9 +82,9 @@ func (r *Reader) hasExpired(m *store.Message) bool {
 }
 
 // withEdited adds the edited messages after a position to the lives of a name, unless their first version is among them.
-func (r *Reader) withEdited(ctx context.Context, lives []surplus.Life, name *store.Message, after uint64) ([]surplus.Life, error) {
+func (r *Reader) withEdited(ctx context.Context, lives []surplus.Life, name *store.Message, after, confirmed uint64) ([]surplus.Life, error) {
 	cleared := r.config.Deletions.Cleared(name.Group, name.To)
-	err := r.editsAfter(name.Group, name.To, after, 0).each(ctx, func(m store.Message, identity deletion.Identity) {
+	err := r.editsAfter(name.Group, name.To, after, confirmed).each(ctx, func(m store.Message, identity deletion.Identity) {
 		if m.Seq > after && identity.Time > cleared {
 			lives = append(lives, surplus.Life{Seq: m.Seq, Stored: identity.Time, Deleted: r.config.Deletions.DeletedAt(&m)})
 		}

@@ -34,7 +34,12 @@ func (r *Reader) skipExpired(ctx context.Context, q *request, p *part, cutoff in
 
 // LastDisplaced returns the position of a subject's newest message that is beyond its limit on the count or the age, or 0.
 func (r *Reader) LastDisplaced(ctx context.Context, subject string) (uint64, error) {
-	last, err := r.lastBeyondCount(ctx, subject)
+	return r.lastDisplaced(ctx, subject, 0)
+}
+
+// lastDisplaced counts all messages up to the position confirmed.
+func (r *Reader) lastDisplaced(ctx context.Context, subject string, confirmed uint64) (uint64, error) {
+	last, err := r.lastBeyondCount(ctx, subject, confirmed)
 	cutoff := provision.CountLimitOf(r.log.Info()).Cutoff(subject, r.now())
 	if err != nil || cutoff == 0 {
 		return last, err

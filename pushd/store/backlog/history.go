@@ -21,7 +21,7 @@ func (r *Reader) pageBefore(ctx context.Context, a store.Ask) (*store.Batch, err
 	lines := lines{reader: r, edits: r.editsAfter(a.Group, name, 0, a.Confirmed), before: a.Before,
 		cleared: max(r.config.Deletions.Cleared(a.Group, name), r.cutoffOf(a.Group, name)),
 		first:   descent{reader: r, subject: streams.MessageSubject(a.Group, name), confirmed: a.Confirmed, count: count + 1, before: a.Before}}
-	limit := newDisplacement(r, a.Group, name)
+	limit := newDisplacement(r, a)
 	got, bytes := &store.Batch{Missed: r.log.Restored().Replaces(a.Before)}, 0
 	for !got.More {
 		m, err := lines.next(ctx)
@@ -100,16 +100,18 @@ func (l *lines) next(ctx context.Context) (store.Message, error) {
 // displacement finds the newest message of a name that is beyond the limit. That takes a read of all newer messages, so
 // it waits until a page may have reached the limit.
 type displacement struct {
-	reader  *Reader
-	subject string
-	limit   provision.CountLimit
-	upto    uint64
-	exact   bool
+	reader    *Reader
+	subject   string
+	confirmed uint64 // see store.Ask
+	limit     provision.CountLimit
+	upto      uint64
+	exact     bool
 }
 
-func newDisplacement(r *Reader, group bool, name []byte) *displacement {
+func newDisplacement(r *Reader, a store.Ask) *displacement {
+	group, name := a.Group, []byte(a.To)
 	subject := streams.MessageSubject(group, name)
-	return &displacement{reader: r, subject: subject, limit: provision.CountLimitOf(r.log.Info()).For(subject),
+	return &displacement{reader: r, subject: subject, confirmed: a.Confirmed, limit: provision.CountLimitOf(r.log.Info()).For(subject),
 		upto: r.config.Deletions.Displaced(group, name)}
 }
 
@@ -118,7 +120,7 @@ func (d *displacement) check(ctx context.Context, seq uint64, rank int) error {
 	if d.exact || rank <= int(d.limit.DeliveryRule().KeepAt(seq)) {
 		return nil
 	}
-	upto, err := d.reader.LastDisplaced(ctx, d.subject)
+	upto, err := d.reader.lastDisplaced(ctx, d.subject, d.confirmed)
 	d.upto, d.exact = max(d.upto, upto), true
 	return err
 }
@@ -182,7 +184,7 @@ func (r *Reader) applyEdits(ctx context.Context, a store.Ask, got *store.Batch) 
 		return err
 	}
 	slices.SortFunc(edited, func(a, b store.Message) int { return cmp.Compare(a.Seq, b.Seq) })
-	limit := newDisplacement(r, a.Group, []byte(a.To))
+	limit := newDisplacement(r, a)
 	if err := limit.check(ctx, edited[0].Seq, int(got.Waiting)+len(all.seen)); err != nil {
 		return err
 	}

@@ -28,14 +28,14 @@ func keepNewest(n int) surplus.Rule {
 }
 
 // thinningOf reads a subject's newest messages, and more of them until it has found where a rule ends.
-func (r *Reader) thinningOf(ctx context.Context, subject string, after uint64, rule surplus.Rule) (t thinning, err error) {
+func (r *Reader) thinningOf(ctx context.Context, subject string, after, confirmed uint64, rule surplus.Rule) (t thinning, err error) {
 	var name store.Message
 	streams.ReadMessage(&name, subject, nil, nil)
 	cleared := r.config.Deletions.Cleared(name.Group, name.To)
 	var lives []surplus.Life
 	for window := int(rule.KeepAt(surplus.Always)) + 1; ; window *= 4 {
 		lives = lives[:0]
-		err := r.list(ctx, subject, after, keepNewest(window), func(m *store.Message) {
+		err := r.listConfirmed(ctx, subject, after, confirmed, keepNewest(window), func(m *store.Message) {
 			if cleared == 0 || m.Time > cleared {
 				lives = append(lives, surplus.Life{Seq: m.Seq, Stored: m.Time, Deleted: r.config.Deletions.DeletedAt(m)})
 			}
@@ -53,7 +53,7 @@ func (r *Reader) thinningOf(ctx context.Context, subject string, after uint64, r
 		if !whole {
 			from = lives[0].Seq - 1
 		}
-		if lives, err = r.withEdited(ctx, lives, &name, from); err != nil {
+		if lives, err = r.withEdited(ctx, lives, &name, from, confirmed); err != nil {
 			return t, err
 		}
 		if t.displaced = rule.Displaced(lives); t.displaced != 0 || whole {
@@ -85,10 +85,10 @@ func (r *Reader) skipThinned(ctx context.Context, q *request, p *part, l limits)
 		return r.reread(ctx, p, q.got.From)
 	}
 	after := max(q.got.From, p.since, max(1, l.first)-1)
-	t, err := r.thinningOf(ctx, p.subject, after, l.count.DeliveryRule())
+	t, err := r.thinningOf(ctx, p.subject, after, q.Confirmed, l.count.DeliveryRule())
 	// A sweep may have removed the deleted messages since they were counted.
-	isHidden := func(m store.Message) bool { return r.config.Deletions.Hides(&m) }
-	if err != nil || len(t.hidden) == 0 && !slices.ContainsFunc(p.messages, isHidden) {
+	isDeleted := func(m store.Message) bool { return r.config.Deletions.DeletedAt(&m) != 0 }
+	if err != nil || len(t.hidden) == 0 && !slices.ContainsFunc(p.messages, isDeleted) {
 		return err
 	}
 	p.rule, p.hidden, p.since = keepNewest(math.MaxInt32), t.hidden, max(after, t.displaced)
@@ -96,7 +96,7 @@ func (r *Reader) skipThinned(ctx context.Context, q *request, p *part, l limits)
 		return err
 	}
 	if t.displaced == 0 { // a burst may have displaced messages before they were read
-		t, err = r.thinningOf(ctx, p.subject, after, l.count.DeliveryRule())
+		t, err = r.thinningOf(ctx, p.subject, after, q.Confirmed, l.count.DeliveryRule())
 	}
 	if q.got.Missed = q.got.Missed || t.displaced != 0; err != nil {
 		return err
@@ -113,7 +113,7 @@ func (r *Reader) recount(ctx context.Context, all map[string]kept, rule surplus.
 		if k.count < int64(rule.KeepAt(k.oldest)) {
 			continue
 		}
-		t, err := r.thinningOf(ctx, streams.MessageSubject(false, []byte(user)), 0, rule)
+		t, err := r.thinningOf(ctx, streams.MessageSubject(false, []byte(user)), 0, 0, rule)
 		if err != nil {
 			return err
 		}
@@ -125,18 +125,18 @@ func (r *Reader) recount(ctx context.Context, all map[string]kept, rule surplus.
 }
 
 // lastBeyondCount is LastDisplaced for the limit on the count.
-func (r *Reader) lastBeyondCount(ctx context.Context, subject string) (uint64, error) {
+func (r *Reader) lastBeyondCount(ctx context.Context, subject string, confirmed uint64) (uint64, error) {
 	limit := provision.CountLimitOf(r.log.Info()).For(subject)
 	if limit.ByNodes {
-		t, err := r.thinningOf(ctx, subject, 0, limit.DeliveryRule())
+		t, err := r.thinningOf(ctx, subject, 0, confirmed, limit.DeliveryRule())
 		return t.displaced, err
 	}
 	var name store.Message
 	streams.ReadMessage(&name, subject, nil, nil)
 	var lives []surplus.Life
-	err := r.list(ctx, subject, 0, nil, func(m *store.Message) { lives = append(lives, surplus.Life{Seq: m.Seq}) })
+	err := r.listConfirmed(ctx, subject, 0, confirmed, nil, func(m *store.Message) { lives = append(lives, surplus.Life{Seq: m.Seq}) })
 	if err == nil {
-		lives, err = r.withEdited(ctx, lives, &name, 0)
+		lives, err = r.withEdited(ctx, lives, &name, 0, confirmed)
 	}
 	if over := int64(len(lives)) - limit.Current; over > 0 {
 		return lives[over-1].Seq, err
