@@ -55,19 +55,20 @@ const (
 type flags uint16
 
 const (
-	isUsed     flags = 1 << iota // the log has a receiver
-	hasOlder                     // some receivers are older than leftAt says
-	hasSeveral                   // the user has had more than one connection since leftAt
-	isShared                     // the user may have a further client that is away
-	isAwaited                    // a node has failed or stopped, and its clients may come here
-	isTouched                    // the log has had a message or a loss
-	isSpoiled                    // a message from after leftAt is gone
-	isPartial                    // another node has older messages
-	hasCopies                    // some entries may be repeated; see entry.repeats
-	beganAlone                   // no other node has been asked for its positions
-	isAdopted                    // the positions are from another log
-	isUnseen                     // of a user: neither a client nor another node has its positions yet
-	hasDropped                   // see Log.NoteDrops
+	isUsed        flags = 1 << iota // the log has a receiver
+	hasOlder                        // some receivers are older than leftAt says
+	hasSeveral                      // the user has had more than one connection since leftAt
+	isShared                        // the user may have a further client that is away
+	isAwaited                       // a node has failed or stopped, and its clients may come here
+	isTouched                       // the log has had a message or a loss
+	isSpoiled                       // a message from after leftAt is gone
+	isPartial                       // another node has older messages
+	hasCopies                       // some entries may be repeated; see entry.repeats
+	beganAlone                      // no other node has been asked for its positions
+	isAdopted                       // the positions are from another log
+	isUnseen                        // of a user: neither a client nor another node has its positions yet
+	hasDropped                      // see Log.NoteDrops
+	isUnconfirmed                   // of a group: its messages may not reach this node yet; see Log.Confirm
 )
 
 func (r *record) is(f flags) bool { return r.flags&f != 0 }

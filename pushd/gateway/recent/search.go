@@ -57,6 +57,8 @@ type search struct {
 	waiting []request // for the next round
 	cut     Index     // the log had the messages up to here when the others answered; 0 none
 	cutPos  Position
+	// confirmedAt is the time of Log.Confirm while confirmSlack keeps it out of record.changed, or 0.
+	confirmedAt int64
 }
 
 type request struct {
@@ -241,6 +243,7 @@ func (s *search) noteCut() {
 	l := s.log.lock()
 	defer l.unlock()
 	s.cut, s.cutPos = l.head, l.position()
+	l.confirm()
 }
 
 func (s *search) answered(r *round, name Name, answers [][]byte, exact bool, steady time.Duration) {
@@ -277,6 +280,7 @@ func (s *search) decide(l locked, r *round, answers [][]byte, exact bool) (pause
 		return (*l.set.peers.Load()).LossDelay(), true
 	case !exact || s.cut == 0:
 		if !l.is(isUsed) { // nobody needs new positions, so Expire tries again
+			l.postdate(s.confirmedAt)
 			return 0, false
 		}
 	case copying && (best == nil || best.epoch != r.from) && r.restarts < restartsMax: // that log has ended meanwhile
@@ -330,6 +334,7 @@ func (s *search) overlaps(l locked, a *answer) bool {
 // startOwn makes the log's own positions valid, unless it has adopted others.
 func (l locked) startOwn() {
 	if !l.agreed && !l.gone {
+		l.confirm() // if the search has had no cut
 		l.shift(0)
 		l.mark(beganAlone, false)
 	}
@@ -360,6 +365,9 @@ func (l locked) shift(by Position) (whole bool) {
 
 // adopt takes another node's position at the cut, and its messages before the cut.
 func (s *search) adopt(l locked, r *round, a *answer) {
+	if !l.agreed {
+		l.postdate(s.confirmedAt)
+	}
 	older, base := a.messages(l)
 	by := l.wrap(a.head - s.cutPos)
 	shared := slices.IndexFunc(older, func(e entry) bool { return e.pos == l.base })

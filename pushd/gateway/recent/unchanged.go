@@ -12,6 +12,11 @@ import (
 // in elsewhere. That login has opened a log of broadcasts too, whose messages this node finds by its search.
 const broadcastsSlack = time.Second
 
+// confirmSlack lets a group's log count from its opening if the owner has confirmed the subscription this quickly, and
+// no other log has positions. The same login can begin its user's positions just before the confirmation, when it finds
+// a log that an earlier login without a hello has left on another node.
+const confirmSlack = 100 * time.Millisecond
+
 // advance returns the time in µs since 1970, or more if last has reached that, and stores the result in last.
 func advance(last *atomic.Int64) int64 {
 	for {
@@ -45,11 +50,41 @@ func (l locked) begin(afterLoss bool) {
 	case l.set.inFleet.Load() && l.name().Text == Broadcasts:
 		l.changed = time.Now().Add(-broadcastsSlack).UnixMicro()
 	case l.set.inFleet.Load(): // earlier messages have passed this node by
-		l.changed = time.Now().UnixMicro()
+		l.changed = l.set.changeAt(0)
+		l.mark(isUnconfirmed, true)
 	default:
 		l.changed = l.set.unlogged.Load()
 	}
 	l.baseChanged = l.changed
+}
+
+// Confirm notes that a group's owner sends the group's messages to this node. A new log says nothing about the time
+// before that. The cut of its first search confirms it too, but can come seconds after a client's hello.
+func (log Log) Confirm() {
+	if log.Exists() {
+		l := log.lock()
+		defer l.unlock()
+		l.confirm()
+	}
+}
+
+func (l locked) confirm() {
+	if !l.is(isUnconfirmed) {
+		return
+	}
+	l.mark(isUnconfirmed, false)
+	now := l.set.changeAt(0)
+	if s := l.search(); s != nil && now-l.baseChanged <= confirmSlack.Microseconds() {
+		s.confirmedAt = now
+	} else {
+		l.postdate(now)
+	}
+}
+
+// postdate notes that a group may have had messages up to a time, which is like record.changed.
+func (l locked) postdate(to int64) {
+	l.changed, l.baseChanged = max(l.changed, to), max(l.baseChanged, to)
+	l.noteChange()
 }
 
 // compareChanges applies what other nodes know about the broadcasts to a log that has had none. The nodes open their

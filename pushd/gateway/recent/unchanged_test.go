@@ -36,3 +36,94 @@ func TestLogOfBroadcastsLearnsFromAnOlderOne(t *testing.T) {
 	f("a broadcast within the slack", broadcastsSlack/2, broadcast, false)
 	f("a loss", time.Minute, func(g *gateway) { g.Of(nil).Interrupt() }, false)
 }
+
+// A client has its hello before its group's first search ends. It tries a second node, whose log is the first to have
+// positions, and returns.
+func TestLogOfAGroupCountsFromItsConfirmation(t *testing.T) {
+	f := func(what string, meanwhile func(first, second *gateway), unchanged bool) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 2)
+			first, second := w.gateways[0], w.gateways[1]
+			log := first.Open("room")
+			time.Sleep(time.Second)
+			log.Confirm()
+			user := first.showUser()
+			time.Sleep(time.Second)
+			second.Open("room")
+			meanwhile(first, second)
+			if second.start() != first.start() {
+				t.Errorf("%s: the logs have different positions", what)
+			}
+			if got := log.UnchangedFor(user, log.End()); got != unchanged {
+				t.Errorf("%s: unchanged is %t", what, got)
+			}
+		})
+	}
+	f("no message", func(_, _ *gateway) {}, true)
+	f("a further login", func(first, _ *gateway) { first.Of(room).Confirm() }, true)
+	f("a message to both nodes", func(first, second *gateway) { first.add(1); second.add(1) }, false)
+	f("a message to the first node", func(first, _ *gateway) { first.add(1) }, false)
+	f("a message to the second node", func(_, second *gateway) { second.add(1) }, false)
+	f("a loss on the first node", func(first, _ *gateway) { first.Of(room).Interrupt() }, false)
+	f("a loss on the second node", func(_, second *gateway) { second.Of(room).Interrupt() }, false)
+	f("a late follow", func(_, second *gateway) { second.Of(room).Doubt() }, false)
+}
+
+// A node's subscription is slow to reach the owner, so a message reaches only the node of a client without a position.
+func TestLogOfAGroupDoesNotCountFromBeforeItsSubscription(t *testing.T) {
+	for _, confirmed := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 2)
+			slow, other := w.gateways[0], w.gateways[1]
+			log := slow.Open("room")
+			time.Sleep(time.Second)
+			other.Open("room").Confirm()
+			user := other.showUser()
+			time.Sleep(time.Second)
+			other.add(1)
+			time.Sleep(time.Second)
+			if confirmed {
+				log.Confirm()
+			}
+			slow.start()
+			other.start()
+			for _, g := range w.gateways {
+				if log := g.Of(room); log.UnchangedFor(user, log.End()) {
+					t.Errorf("confirmed: %t; node %s hides the message", confirmed, g.epoch)
+				}
+			}
+		})
+	}
+}
+
+// The other log may have been opened after a message that came before this node's subscription.
+func TestAdoptionEndsTheSlackOfAConfirmation(t *testing.T) {
+	for _, adopts := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 2)
+			g, other := w.gateways[0], w.gateways[1]
+			log := g.Open("room")
+			time.Sleep(confirmSlack / 2)
+			user := other.showUser()
+			time.Sleep(confirmSlack / 2)
+			if adopts {
+				other.Open("room").Search(nil, func() {})
+			}
+			g.start()
+			if got := log.UnchangedFor(user, log.End()); got == adopts {
+				t.Errorf("adopts: %t; unchanged is %t", adopts, got)
+			}
+		})
+	}
+}
+
+// showUser returns the log of a user whose positions begin now.
+func (g *gateway) showUser() Log {
+	user := g.Users.Open("ann", false)
+	user.Search(nil, func() {})
+	for g.world.step() {
+	}
+	user.Show()
+	return user
+}

@@ -4,6 +4,7 @@ import (
 	"math"
 	"slices"
 
+	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/recent"
 	"github.com/pushfleet/pushfleet/pushd/gateway/revocation"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
@@ -108,11 +109,7 @@ func (g *Subscriptions) start(slot uint32, c *conn.Conn, r *subscription, positi
 	case group == recent.Broadcasts:
 		r.log, r.reason = g.openBroadcasts(), "replay"
 	case g.tracker.groups.Origin(r.group, c.Groups) != 0:
-		isNew := !g.node.Router.LogOf(r.group).Exists()
 		r.log, r.reason = g.node.Router.Logs.Groups.Open(group, true), "replay"
-		if isNew && r.uncovered && g.node.Router.Logs.InFleet() { // until another node knows better
-			r.log.Doubt()
-		}
 		r.absence = g.absence(slot, c, group)
 	}
 	if want, ok := recent.ParsePosition(position); ok { // a damaged one gives a gap
@@ -134,6 +131,16 @@ func (g *Subscriptions) start(slot uint32, c *conn.Conn, r *subscription, positi
 	}
 	if !r.bySum {
 		g.locate(slot, r)
+	}
+}
+
+// confirm dates the new logs of a login's groups, whose messages now reach this node. Call it before Tracker.show, so
+// that these logs count as older than the user's positions.
+func (g *Subscriptions) confirm(h push.Handle, groups []string) {
+	if slices.ContainsFunc(g.starting[h], func(r *subscription) bool { return r.searches && !r.name.IsUser }) {
+		for _, group := range groups {
+			g.node.Router.Logs.Groups.Of([]byte(group)).Confirm()
+		}
 	}
 }
 

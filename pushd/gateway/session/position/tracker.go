@@ -140,14 +140,18 @@ func (t *Tracker) Announce(slot uint32, users, groups []string) {
 		return
 	}
 	h := t.conns.Handle(slot)
-	show := func() {
-		if len(users) > 0 {
-			t.show(h)
+	show := func(confirmed bool) {
+		if len(users) == 0 {
+			return
 		}
+		if confirmed {
+			t.logs.confirm(h, groups)
+		}
+		t.show(h)
 	}
 	waits := t.others.Announce(users, groups, func(confirmed bool) {
 		t.loop.Call(func() {
-			show()
+			show(confirmed)
 			t.out.Unpause(h)
 			if !confirmed {
 				t.Lost(h)
@@ -157,7 +161,7 @@ func (t *Tracker) Announce(slot uint32, users, groups []string) {
 	if waits {
 		t.out.Pause(h)
 	} else {
-		show()
+		show(true)
 	}
 }
 
