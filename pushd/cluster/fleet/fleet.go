@@ -87,6 +87,7 @@ type Fleet struct {
 	changes     changes
 	listened    sync.Map // of recent.Name; see Listen
 	later       deferredCalls
+	offersSoon  atomic.Bool  // a call of sendOffersSoon is pending
 	offering    atomic.Int32 // rounds of offerIfDue that are under way
 	trustsUntil atomic.Int64 // see TrustsHeld
 	accepting   atomic.Int32 // calls of standby.Offered that wait for the gateway

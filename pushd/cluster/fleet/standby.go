@@ -17,6 +17,18 @@ type standby struct{ *Fleet }
 func (f *Fleet) Offer(name recent.Name, at recent.Position) {
 	if f.Knobs.ReplayTTL.Get() > 0 {
 		f.noteOffer(f.offerOf(routing.OfferHold, name, at))
+		f.sendOffersSoon()
+	}
+}
+
+// sendOffersSoon does not wait for the next tick, because a crash costs a client a gap until the standby has its log.
+// The offers of a storm still share their frames.
+func (f *Fleet) sendOffersSoon() {
+	if !f.offersSoon.Swap(true) {
+		f.after(wakeDelay, func() {
+			f.offersSoon.Store(false)
+			f.do(f.core.SendOffers)
+		})
 	}
 }
 

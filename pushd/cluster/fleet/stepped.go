@@ -24,7 +24,8 @@ func NewStepped(c Config, core *routing.Node, v *view.View, now time.Duration, a
 	f.core, f.view, f.after = core, v, after
 	f.began = f.began.Add(f.now() - now)
 	f.active.Store(true)
-	f.soon.Store(true) // there is no timer to set
+	f.soon.Store(true)       // there is no timer to set
+	f.offersSoon.Store(true) // offers wait for a tick, which is the harder case
 	return Stepped{f, host{f}}
 }
 

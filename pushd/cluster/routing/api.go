@@ -114,6 +114,9 @@ func (n *Node) SetHolding(host HoldingHost) { n.gateway.held.host, n.holder.logs
 // Offer passes an offer to the standby of its name.
 func (n *Node) Offer(o Offer) { n.standbys.offer(o) }
 
+// SendOffers sends the offers that would otherwise wait for the next Tick.
+func (n *Node) SendOffers() { n.standbys.sendAllOffers() }
+
 // TrustsHeld is false while this node cannot show that it has had all messages for the names of Hold.
 func (n *Node) TrustsHeld() bool {
 	return !n.isolation.awaitsMarkers() && !n.isolation.knowsOfStrangers()

@@ -88,6 +88,12 @@ func (sb *standbys) sendOffers(p *peer) {
 	}
 }
 
+func (sb *standbys) sendAllOffers() {
+	for _, p := range sb.sorted {
+		sb.sendOffers(p)
+	}
+}
+
 // offerAgain schedules a round of offers. The pause lets a storm of logins go first, and grows while rounds fail.
 func (sb *standbys) offerAgain(id partition.ID) {
 	if sb.due == nil {
@@ -129,9 +135,7 @@ func (sb *standbys) takeDue() func(partition.Name) bool {
 }
 
 func (sb *standbys) tick(now time.Duration) {
-	for _, p := range sb.sorted {
-		sb.sendOffers(p)
-	}
+	sb.sendAllOffers()
 	switch {
 	case sb.unmet > 0:
 	case sb.checkedAt != sb.revision:
