@@ -28,6 +28,9 @@ const (
 	rightsKey = "the key of the tokens in this test"
 	// seedsTogether is how many stories go through a fault at once.
 	seedsTogether = 1000
+	// seedsPerFleet gives each fault one turn. The deleted frames of a prefix wait for a pass over the whole store, so a
+	// store that kept growing would outlast any patience.
+	seedsPerFleet = 6 * seedsTogether
 )
 
 // TestRightsFollowTheModel runs RIGHTS_SEEDS stories of package testrights. BIN can name the programs of another release.
@@ -38,8 +41,14 @@ func TestRightsFollowTheModel(t *testing.T) {
 		t.Fatal("RIGHTS_SEEDS: ", err)
 	}
 	first := testsize.Seed(t) % (1 << 40)
+	for done := 0; done < seeds && !t.Failed(); done += seedsPerFleet {
+		t.Run(fmt.Sprint("from ", done), func(t *testing.T) { playOnNewFleet(t, first+uint64(done), min(seedsPerFleet, seeds-done)) })
+	}
+}
+
+func playOnNewFleet(t *testing.T, first uint64, seeds int) {
 	f := startRightsFleet(t, first)
-	_, err = f.Nodes()[0].API.ErasePrefix(t.Context(), "nobody:")
+	_, err := f.Nodes()[0].API.ErasePrefix(t.Context(), "nobody:")
 	refusal, _ := errors.AsType[*pushdapi.Error](err)
 	config := testrights.Config{Nodes: f.Nodes, Key: []byte(rightsKey), Patience: time.Minute,
 		LastRelease: refusal != nil && refusal.Code == "bad_field"}
