@@ -48,6 +48,9 @@ func (p *phone) Token(group string) string {
 		return ""
 	}
 	*issued = t
+	if t.iat.After(t.signedAt.Add(time.Second)) && !t.isFromTheFuture() {
+		p.account.postdated = append(p.account.postdated, t)
+	}
 	if group != "" && !p.admits(t) {
 		p.doubted[group] = true
 		p.excuseGroup(group)

@@ -38,6 +38,7 @@ type account struct {
 	phones      []*phone
 	tokens, ban revocation // tokens includes erasures
 	removals    map[string]revocation
+	postdated   []*token // that are dated after their signing, but within the leeway
 }
 
 func newStory(r *run, seed uint64) *story {

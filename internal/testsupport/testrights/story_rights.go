@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
@@ -86,13 +87,21 @@ func (s *story) stopIssuing(a *account, groups ...string) {
 	}, "")
 }
 
+// mayReuseToken reports whether a library may still have a token for a group that is dated after a call. No node can tell
+// such a token from a new one. The client of this package signs a new token for each request.
+func (s *story) mayReuseToken(a *account, group string, call revocation) bool {
+	return !s.run.judgesLogins() && slices.ContainsFunc(a.postdated, func(t *token) bool {
+		return !call.refuses(t) && (t.Join == group || slices.Contains(t.Groups, group))
+	})
+}
+
 func (s *story) remove(a *account, group string) {
 	s.stopIssuing(a, group)
 	s.call("remove "+a.name+" from "+group, func(ctx context.Context, api *pushdapi.Client) ([]string, error) {
 		moved, err := api.RevokeGroup(ctx, group, a.name, false)
 		return moved.UnansweredNodes, cmp.Or(err, unansweredLoops(moved.Unanswered))
 	}, func(call revocation) {
-		*a.rights[group], a.removals[group] = right{}, call
+		*a.rights[group], a.removals[group] = right{earlierTokens: s.mayReuseToken(a, group, call)}, call
 		s.lose(a.user, group, false)
 	})
 }
@@ -107,8 +116,8 @@ func (s *story) changeRights(a *account, group string) {
 		return kicked.UnansweredNodes, cmp.Or(err, unansweredLoops(kicked.Unanswered))
 	}, func(call revocation) {
 		a.tokens = call
-		for _, r := range a.rights {
-			r.earlierTokens = false
+		for group, r := range a.rights {
+			r.earlierTokens = s.mayReuseToken(a, group, call)
 		}
 		s.voidTokens(a)
 	})
