@@ -11,19 +11,25 @@ import (
 )
 
 // The owner does not know the first attempt, as when that attempt has missed a failed gateway. A client then moves
-// to node b, which copies the message from the log of node a.
+// to another node, which copies the message from the log of node a.
 func TestRetryIsDroppedAfterAMemberHasMoved(t *testing.T) {
 	t.Parallel()
-	nodes := fleetOf(t, "a", "b")
-	a, b := nodes[0], nodes[1]
+	nodes := fleetOf(t, "a", "b", "c")
+	a, others := nodes[0], nodes[1:]
 	waitFor(t, "the nodes agree on the owners", func() bool {
 		return !slices.ContainsFunc(nodes, func(n *testnode.Node) bool {
 			p := n.Stats().Partitions
-			return p.Flooded+p.Moving > 0 || p.Owned > p.Total*3/4
+			return p.Flooded+p.Moving > 0 || p.Owned > p.Total/2
 		})
 	})
 	first := read(t, a, "user=u&subscribe=room", 0)
 	first.next(`"position"`)
+	var b *testnode.Node
+	waitFor(t, "the group has a standby", func() bool { // which has its own log, and would copy nothing
+		standby := slices.IndexFunc(others, func(n *testnode.Node) bool { return n.Stats().Partitions.HeldLogs > 0 })
+		b = others[1-max(0, standby)]
+		return standby >= 0
+	})
 	attempt := pushdapi.Send{Group: "room", ID: "m1", Data: []byte(`"retried"`)}
 	if _, err := a.API.SendHere(t.Context(), attempt); err != nil {
 		t.Fatal(err)
