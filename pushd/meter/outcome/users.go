@@ -29,12 +29,13 @@ func (m *Meter) Admitted(addr netip.Addr, user string) {
 		m.admitted = &logins{seed: maphash.MakeSeed()}
 	}
 	address, pair := login{addr: addr.As16()}, login{addr: addr.As16(), user: user}
-	if m.admitted.has(address) && !m.admitted.has(pair) {
+	further := m.admitted.has(address) && !m.admitted.has(pair)
+	m.admitted.add(pair) // first, so that it displaces no fact about its own address
+	m.admitted.add(address)
+	if further {
 		m.admitted.add(login{addr: addr.As16(), shared: true})
 		m.admitted.add(login{addr: addr.As16(), period: m.periods + 1})
 	}
-	m.admitted.add(address)
-	m.admitted.add(pair)
 }
 
 // Attempted notes a login or a return for the fleet's list of users. Refused notes the refusals.
@@ -98,15 +99,15 @@ type login struct {
 	period uint32 // in which a further user has logged in; Meter.periods plus 1
 }
 
-// logins remembers recent logins in 128 KiB. A new login may displace an old one.
+// logins remembers recent logins in 256 KiB. A new login may displace an old one.
 type logins struct {
 	seed maphash.Seed
-	tags [1 << 16]uint16
+	tags [1 << 16]uint32
 }
 
-func (l *logins) find(fact login) (slot *uint16, tag uint16) {
+func (l *logins) find(fact login) (slot *uint32, tag uint32) {
 	hash := maphash.Comparable(l.seed, fact)
-	return &l.tags[hash%uint64(len(l.tags))], uint16(hash>>48) | 1
+	return &l.tags[hash%uint64(len(l.tags))], uint32(hash>>32) | 1
 }
 
 func (l *logins) add(fact login) {
