@@ -23,7 +23,7 @@ func (p *Server) replace(ctx context.Context, m *message.Message) (counts receip
 	}
 	switch err.(type) {
 	case nil:
-		return receipt.Counts{Stored: 1, Seq: seq}, nil
+		return receipt.Counts{Stored: 1, InStore: 1, Seq: seq}, nil
 	case *pushdapi.Error, *message.Error:
 		return counts, err
 	}

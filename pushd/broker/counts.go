@@ -124,7 +124,7 @@ func (p *Broker) countInvalid(oversize bool, lines uint64) {
 // Result converts the counts of a receipt to the form in which publishers get them.
 func Result(c receipt.Counts) pushdapi.Result {
 	r := pushdapi.Result{Delivered: c.Delivered, Absent: c.Absent, Kept: c.Kept, Stored: c.Stored, Pending: c.Pending, Dropped: byReason(&c.Dropped)}
-	if c.Stored+c.Dropped[push.DropDuplicate] == 1 { // of several it would not say whose
+	if c.InStore == 1 { // of several it would not say whose
 		r.Seq = c.Seq
 	}
 	return r

@@ -83,7 +83,9 @@ func TestAnAnswerIsOneStoredMessage(t *testing.T) {
 			}
 
 			for range 2 {
-				sendChunk(t, n, lastChunkOf("a1", 3, "\n\"ü\""), "")
+				if r, err := n.API.Send(t.Context(), lastChunkOf("a1", 3, "\n\"ü\"")); err != nil || r.Seq == 0 {
+					t.Fatalf("the last chunk gives %+v, %v", r, err)
+				}
 			}
 			for _, r := range []*reader{early, late} {
 				r.next(`"chunk":3,"append":true,"done":true,"data":"\n\"ü\""}`)

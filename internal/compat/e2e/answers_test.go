@@ -24,8 +24,13 @@ func upgradeNode(t *testing.T, n *testprogram.Node) (string, error) {
 // sendChunk repeats a chunk until the response has a text.
 func sendChunk(n *testprogram.Node, id string, number int, fields, want string) {
 	body := fmt.Sprintf(`{"group":"chat","id":%q,"class":"stored","append":true,"chunk":%d,"data":"%d "%s}`, id, number, number, fields)
+	last := ""
 	n.Eventually(body+" gives "+want, func() bool {
 		got := n.Call("POST", "/v1/send", body)
+		if got != last {
+			n.T.Log(body, "gives", got)
+			last = got
+		}
 		return strings.Contains(got, want) && !strings.Contains(got, "pending")
 	})
 }

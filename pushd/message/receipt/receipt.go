@@ -65,6 +65,7 @@ type Receipt struct {
 	writing uint64 // see Counts.Writing
 	counts  [outcomes]uint64
 	seq     uint64
+	inStore uint64
 	then    func()        // see Then
 	budget  *atomic.Int64 // see Charge
 	charged int64
@@ -78,6 +79,7 @@ type Counts struct {
 	Absent    uint64 // Kept ones included
 	Kept      uint64
 	Stored    uint64
+	InStore   uint64                       // Stored, and the writes of messages that the store had already
 	Seq       uint64                       // position in the inbox of the message stored last
 	Dropped   [push.DropReasonCount]uint64 // by reason; [push.DropNone] stays 0
 }
@@ -93,6 +95,7 @@ func (c *Counts) Add(other *Counts) {
 	c.Absent += other.Absent
 	c.Kept += other.Kept
 	c.Stored += other.Stored
+	c.InStore += other.InStore
 	c.Seq = max(c.Seq, other.Seq)
 	for reason, n := range other.Dropped {
 		c.Dropped[reason] += n
@@ -144,6 +147,9 @@ func (t *Table) SettleWrite(id uint32, reason push.DropReason, seq uint64) {
 	}
 	r.mu.Lock()
 	r.seq = max(r.seq, seq)
+	if reason == Stored || reason == push.DropDuplicate {
+		r.inStore++
+	}
 	r.writing -= min(r.writing, 1)
 	r.counts[reason]++
 	r.mu.Unlock()
@@ -279,7 +285,7 @@ func (r *Receipt) Counts() (c Counts) {
 	copy(c.Dropped[:], r.counts[:])
 	c.Delivered, c.Dropped[push.DropNone] = c.Dropped[push.DropNone], 0
 	c.Pending, c.Kept, c.Absent = r.pending, r.counts[Kept], r.counts[Absent]+r.counts[Kept]
-	c.Stored, c.Seq, c.Writing = r.counts[Stored], r.seq, r.writing
+	c.Stored, c.InStore, c.Seq, c.Writing = r.counts[Stored], r.inStore, r.seq, r.writing
 	return c
 }
 
