@@ -267,6 +267,7 @@ func (c *modelClient) come(n *modelNode) {
 	if c.epoch != "" {
 		want = new(recent.Position(c.pos))
 	}
+	q.Log.Show()
 	search := func(bool) { q.Log.Search(want, func() { ready <- struct{}{} }) }
 	if !n.fleet.Announce([]string{"u"}, nil, func(bool) { go search(true) }) {
 		search(true)

@@ -52,10 +52,21 @@ func (log Log) Leave() {
 		l.leftAt = l.set.Clock()
 		l.noteChange()
 	}
+	unknown := l.isUnknown()
 	l.unlock()
-	if log.shelf.set.TTL.Get() == 0 && !log.shelf.changes.Tracking() {
+	switch {
+	case log.shelf.changes.Tracking():
+	case unknown:
+		log.dropIf(locked.isUnknown)
+	case log.shelf.set.TTL.Get() == 0:
 		log.expire(0, func(string, time.Duration) bool { return true }) // the caller may hold the lock of the groups
 	}
+}
+
+// isUnknown reports whether a user has left before anybody had the log's positions. Nobody can resume from them, and they
+// would date the positions of the user's next login.
+func (l locked) isUnknown() bool {
+	return l.is(isUnseen) && !l.is(isUsed) && l.heldFor == 0 && l.search() == nil
 }
 
 // setState counts the log under another state, and tells the fleet.
