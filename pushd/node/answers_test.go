@@ -88,8 +88,14 @@ func TestAnAnswerIsOneStoredMessage(t *testing.T) {
 				}
 			}
 			for _, r := range []*reader{early, late} {
-				r.next(`"chunk":3,"append":true,"done":true,"data":"\n\"ü\""}`)
-				r.next(`"data":"haha\n\"ü\""}`)
+				frames := ""
+				for range 2 { // the stored message can overtake the last chunk
+					r.next("")
+					frames += r.body.Text()
+				}
+				if !strings.Contains(frames, `"chunk":3,"append":true,"done":true,"data":"\n\"ü\""}`) || !strings.Contains(frames, `"data":"haha\n\"ü\""}`) {
+					t.Errorf("the answer ends with %s", frames)
+				}
 			}
 			if got := chatHistory(t, n); !strings.HasPrefix(got, "1 ") || !strings.Contains(got, `"from":"bot"`) {
 				t.Errorf("the history is %s", got)
