@@ -1,23 +1,26 @@
 package readcopy
 
 import (
+	"bufio"
 	"bytes"
 	"encoding/binary"
+	"io"
 	"slices"
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
 
-// batch collects the messages of one segment in memory.
+// batch collects the messages of one segment.
 type batch struct {
 	span
-	records []byte   // each is a position (8 bytes), the lengths of the subject (2) and of the body (4), and these two
+	records []byte   // each is a position (8 bytes), the body's offset (4) and size (4), and the subject with its length (2)
 	keys    []uint64 // the hash of each record's subject, then its offset
 	tags    []byte   // the low byte of each key's hash, which find can search quickly
+	bodies  spool
 }
 
-const recordHead = 8 + 2 + 4
+const recordHead = 8 + 4 + 4 + 2
 
 func newBatch(after uint64) *batch { return &batch{span: span{after: after, upto: after}} }
 
@@ -29,16 +32,15 @@ func (b *batch) add(subject string, m *store.Message, storedAt time.Time) {
 	}
 }
 
+func (b *batch) size() int { return len(b.records) + int(b.bodies.size()) }
+
 func (b *batch) addMessage(subject string, m *store.Message) {
-	const bodyHeadMax = 32
-	if needed := recordHead + len(subject) + bodyHeadMax + len(m.Data); needed > cap(b.records)-len(b.records) {
-		b.records = slices.Grow(b.records, max(needed, min(3*len(b.records), segmentBytes-len(b.records)+64<<10))) // few copies
-	}
-	start := len(b.records)
-	b.addKey(uint64(hashOf(subject))<<32 | uint64(start))
-	b.records = le.AppendUint16(le.AppendUint64(b.records, m.Seq), uint16(len(subject)))
-	b.records = appendBody(append(le.AppendUint32(b.records, 0), subject...), m)
-	le.PutUint32(b.records[start+10:], uint32(len(b.records)-start-recordHead-len(subject)))
+	offset := b.bodies.size()
+	b.bodies.recent = appendBody(b.bodies.recent, m)
+	b.addKey(uint64(hashOf(subject))<<32 | uint64(len(b.records)))
+	b.records = le.AppendUint32(le.AppendUint64(b.records, m.Seq), uint32(offset))
+	b.records = le.AppendUint32(b.records, uint32(b.bodies.size()-offset))
+	b.records = append(le.AppendUint16(b.records, uint16(len(subject))), subject...)
 }
 
 func (b *batch) addKey(key uint64) {
@@ -46,11 +48,11 @@ func (b *batch) addKey(key uint64) {
 }
 
 // drop removes records from a batch that nobody reads yet.
-func (b *batch) drop(covers func(seq uint64, subject, body []byte) bool) {
+func (b *batch) drop(covers func(subject []byte, e entry) bool) {
 	keys := b.keys
 	b.keys, b.tags = nil, nil
 	for _, key := range keys {
-		if !covers(b.record(key)) {
+		if !covers(b.subject(key), b.entry(key)) {
 			b.addKey(key)
 		}
 	}
@@ -59,37 +61,51 @@ func (b *batch) drop(covers func(seq uint64, subject, body []byte) bool) {
 // startAfter removes the positions up to after from a batch that nobody reads yet.
 func (b *batch) startAfter(after uint64) {
 	b.after = after
-	b.drop(func(seq uint64, _, _ []byte) bool { return seq <= after })
+	b.drop(func(_ []byte, e entry) bool { return e.seq <= after })
 }
 
-func (b *batch) record(key uint64) (seq uint64, subject, body []byte) {
+func (b *batch) entry(key uint64) entry {
 	r := b.records[uint32(key):]
-	subject = r[recordHead:][:le.Uint16(r[8:])]
-	return le.Uint64(r), subject, r[recordHead+len(subject):][:le.Uint32(r[10:])]
+	return entry{le.Uint64(r), int64(le.Uint32(r[8:])), int64(le.Uint32(r[12:]))}
 }
 
 func (b *batch) subject(key uint64) []byte {
-	_, subject, _ := b.record(key)
-	return subject
+	r := b.records[uint32(key):]
+	return r[recordHead:][:le.Uint16(r[16:])]
 }
 
-// encode returns the segment's file.
-func (b *batch) encode() []byte {
-	keys := slices.Sorted(slices.Values(b.keys)) // reads may still use the batch
-	file := make([]byte, 0, len(b.records)+12*len(b.keys)+footerBytes)
-	index := make([]byte, 0, 8*len(b.keys))
-	for rest := keys; len(rest) > 0; {
+// block returns a block that can read the bodies of a subject's entries.
+func (b *batch) block(subject string, entries ...entry) *block {
+	return &block{spool: &b.bodies, subject: subject, entries: entries}
+}
+
+// writeSegment writes the segment's file.
+func (b *batch) writeSegment(to io.Writer) error {
+	file := bufio.NewWriterSize(to, spillBytes) // Flush reports its first error
+	index := make([]byte, 0, 8*len(b.keys)+footerBytes)
+	var written int64
+	for rest := slices.Sorted(slices.Values(b.keys)); len(rest) > 0; { // reads may still use the batch
 		same := b.nextSubject(rest)
-		index = le.AppendUint64(index, same[0]>>32<<32|uint64(len(file)))
-		file = b.appendBlock(file, same)
+		index = le.AppendUint64(index, same[0]>>32<<32|uint64(written))
+		head := b.appendBlockHead(file.AvailableBuffer(), same)
+		_, _ = file.Write(head)
+		written += int64(len(head))
+		for _, key := range same {
+			e := b.entry(key)
+			body, err := b.bodies.readAt(e.offset, e.size)
+			if err != nil {
+				return err
+			}
+			_, _ = file.Write(body)
+			written += e.size
+		}
 		rest = rest[len(same):]
 	}
-	blocksEnd := len(file)
-	file = append(file, index...)
 	for _, field := range []uint64{b.after, b.upto, uint64(b.newest), uint64(len(index) / 8)} {
-		file = le.AppendUint64(file, field)
+		index = le.AppendUint64(index, field)
 	}
-	return le.AppendUint32(file, checksum(file[blocksEnd:]))
+	_, _ = file.Write(le.AppendUint32(index, checksum(index)))
+	return file.Flush()
 }
 
 // nextSubject moves all keys of one subject with the first hash to the front, and returns them.
@@ -108,29 +124,33 @@ func (b *batch) nextSubject(keys []uint64) []uint64 {
 	return keys[:n]
 }
 
-func (b *batch) appendBlock(file []byte, keys []uint64) []byte {
-	start := len(file)
-	file = appendBytes(append(file, make([]byte, blockHead)...), b.subject(keys[0]))
+// appendBlockHead appends all that precedes the bodies of a block.
+func (b *batch) appendBlockHead(dst []byte, keys []uint64) []byte {
+	start := len(dst)
+	dst = appendBytes(append(dst, make([]byte, blockHead)...), b.subject(keys[0]))
 	for _, key := range keys {
-		seq, _, body := b.record(key)
-		file = binary.AppendUvarint(binary.AppendUvarint(file, seq-b.after), uint64(len(body)))
+		e := b.entry(key)
+		dst = binary.AppendUvarint(binary.AppendUvarint(dst, e.seq-b.after), uint64(e.size))
 	}
-	directory := file[start+blockHead:]
-	le.PutUint32(file[start:], uint32(len(directory)))
-	le.PutUint32(file[start+4:], checksum(directory))
-	for _, key := range keys {
-		_, _, body := b.record(key)
-		file = append(file, body...)
-	}
-	return file
+	directory := dst[start+blockHead:]
+	le.PutUint32(dst[start:], uint32(len(directory)))
+	le.PutUint32(dst[start+4:], checksum(directory))
+	return dst
 }
 
-// join appends a batch that continues this one.
-func (b *batch) join(next *batch) {
+// join returns a batch with the messages of this one and of one that continues it. This batch stays valid.
+func (b *batch) join(next *batch) (*batch, error) {
+	joined := *b
+	joined.upto, joined.newest = next.upto, max(b.newest, next.newest)
 	for _, key := range next.keys {
-		b.addKey(key + uint64(len(b.records)))
+		from := next.block(string(next.subject(key)))
+		m, err := from.message(next.entry(key))
+		if err != nil {
+			return nil, err
+		}
+		joined.addMessage(from.subject, &m)
 	}
-	b.records, b.upto, b.newest = append(b.records, next.records...), next.upto, max(b.newest, next.newest)
+	return &joined, nil
 }
 
 // find returns the newest messages of a subject as a block, up to the first that is not wanted.
@@ -146,16 +166,16 @@ func (b *batch) find(hash uint32, subject string, wanted func(seq uint64) bool) 
 			keys = append(keys, b.keys[i])
 		}
 	}
-	found := &block{subject: subject, loaded: b.records}
+	found := b.block(subject)
 	for _, key := range slices.Backward(keys) {
-		seq, name, body := b.record(key)
-		if string(name) != subject {
+		if string(b.subject(key)) != subject {
 			continue
 		}
-		if !wanted(seq) {
+		e := b.entry(key)
+		if !wanted(e.seq) {
 			break
 		}
-		found.entries = append(found.entries, entry{seq, int64(uint32(key)) + recordHead + int64(len(name)), int64(len(body))})
+		found.entries = append(found.entries, e)
 	}
 	slices.Reverse(found.entries)
 	return found

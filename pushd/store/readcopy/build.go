@@ -133,7 +133,7 @@ func (b *builder) copyFromLog(ctx context.Context, upto uint64) (again bool, err
 	}
 	next.startAfter(b.contents.upto)
 
-	if len(next.records) < b.config.SegmentBytes && next.after == b.contents.end() && b.tail.prepend(next) {
+	if next.size() < b.config.SegmentBytes && next.after == b.contents.end() && b.tail.prepend(next) {
 		return false, nil
 	}
 	return true, b.write(next)
@@ -225,7 +225,7 @@ func (c *Copy) scan(ctx context.Context, after, upto uint64) (*batch, error) {
 		m.Seq, m.Time = r.Seq, max(0, streams.FirstStored(r.Header, r.Time).UnixMilli())
 		streams.ReadMessage(&m, r.Subject, r.Header, r.Data)
 		b.add(r.Subject, &m, r.Time)
-		if len(b.records) >= c.config.SegmentBytes {
+		if b.size() >= c.config.SegmentBytes {
 			return errBatchFull
 		}
 		return nil

@@ -24,9 +24,9 @@ func (c *Copy) dropErased(b *batch) {
 	c.erasures = slices.DeleteFunc(c.erasures, func(e erasure) bool { return time.Since(e.at) > streams.StallMax })
 	for _, e := range c.erasures {
 		if b.after < e.upto {
-			b.drop(func(seq uint64, subject, body []byte) bool {
-				m, _ := decodeBody(string(subject), seq, body) // this process has just encoded it
-				return e.covers(seq, subject, m.Data)
+			b.drop(func(subject []byte, at entry) bool {
+				m, _ := b.block(string(subject)).message(at) // this process has just encoded it, in memory
+				return e.covers(at.seq, subject, m.Data)
 			})
 		}
 	}

@@ -126,7 +126,7 @@ func (c *Copy) write(b *batch) error {
 		}
 	}
 	path := filepath.Join(c.config.Dir, b.fileName())
-	if err := durable.WriteFile(path, b.encode(), 0o600); err != nil {
+	if err := durable.Write(path, 0o600, b.writeSegment); err != nil {
 		return err
 	}
 	s, err := openSegment(path)

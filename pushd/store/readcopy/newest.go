@@ -91,7 +91,7 @@ func (c *contents) readNewest(r *request, head *batch) (Result, error) {
 // readBatch searches short runs of tags from the end, because only a forward search is fast.
 func (n *newestRead) readBatch(head *batch, hash uint32) (err error) {
 	const run = 256
-	found := block{loaded: head.records, subject: n.Subject}
+	found := head.block(n.Subject)
 	for end := len(head.tags); end > 0 && !n.full && err == nil; end -= run {
 		found.entries = found.entries[:0]
 		for i := max(0, end-run); ; i++ {
@@ -100,11 +100,11 @@ func (n *newestRead) readBatch(head *batch, hash uint32) (err error) {
 				break
 			}
 			i += skipped
-			if seq, name, body := head.record(head.keys[i]); string(name) == n.Subject {
-				found.entries = append(found.entries, entry{seq, int64(uint32(head.keys[i])) + recordHead + int64(len(name)), int64(len(body))})
+			if key := head.keys[i]; string(head.subject(key)) == n.Subject {
+				found.entries = append(found.entries, head.entry(key))
 			}
 		}
-		err = n.takeAll(&found)
+		err = n.takeAll(found)
 	}
 	return err
 }

@@ -2,7 +2,7 @@
 // read one message, so a large log cannot serve returning users.
 //
 // The copy is a series of immutable segment files. Each has the messages of one range of positions, grouped by subject.
-// The newest messages wait in memory until they fill a segment.
+// The newest messages wait in the tail until they fill a segment.
 // The log stays the only source of truth: messages are read from there while the copy
 // lacks them. After any doubt, the copy is deleted and built again.
 //
@@ -14,6 +14,7 @@ import (
 	"cmp"
 	"hash/fnv"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -108,7 +109,7 @@ func New(client *streams.Client, log *msglog.Log, config Config, storeNodes func
 	if config.Disk == nil {
 		config.Disk = diskOf
 	}
-	return &Copy{client: client, log: log, config: config, storeNodes: storeNodes, wake: make(chan struct{}, 1)}
+	return &Copy{client: client, log: log, config: config, storeNodes: storeNodes, tail: tail{dir: filepath.Dir(config.Dir)}, wake: make(chan struct{}, 1)}
 }
 
 // identityOf changes when a stream may have lost or changed old messages in another way than by its limits, as after

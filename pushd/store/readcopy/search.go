@@ -74,9 +74,7 @@ func (c *Copy) walk(ctx context.Context, identity, upto uint64, search *surplus.
 	w.crowded = crowdedHashes(counted, &head, search.KeepMin(have.first))
 	for _, key := range slices.Backward(head.keys) {
 		if hash := uint32(key >> 32); w.crowded[hash] {
-			seq, subject, body := head.record(key)
-			b := block{subject: string(subject), loaded: body, entries: []entry{{seq: seq, size: int64(len(body))}}}
-			if err := w.add(hash, &b); err != nil {
+			if err := w.add(hash, head.block(string(head.subject(key)), head.entry(key))); err != nil {
 				return err
 			}
 		}

@@ -160,9 +160,10 @@ func (s *segment) setIndex(index []uint64) {
 	}
 }
 
-// block holds the messages of one subject in one segment.
+// block holds the messages of one subject in a segment, or in the spool of a batch.
 type block struct {
 	segment *segment
+	spool   *spool
 	offset  int64
 	loaded  []byte // its first bytes
 	subject string
@@ -213,6 +214,9 @@ func (s *segment) eachBlock(file []byte, each func(*block) error) error {
 }
 
 func (b *block) read(offset, n int64) ([]byte, error) {
+	if b.spool != nil {
+		return b.spool.readAt(offset, n)
+	}
 	if n >= 0 && offset >= 0 && offset+n <= int64(len(b.loaded)) {
 		return b.loaded[offset : offset+n : offset+n], nil
 	}

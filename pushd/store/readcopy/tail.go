@@ -10,6 +10,8 @@ import (
 // tail holds the messages that follow the segments. It gets them as the node reads them anyway, so that few must be read
 // a second time. It holds at most two batches, and what it drops is copied from the log.
 type tail struct {
+	dir string // an existing directory on the copy's disk
+
 	mu     sync.Mutex
 	active bool
 	from   uint64 // earlier records may have been erased since the node got them
@@ -36,7 +38,8 @@ func (c *Copy) Add(after uint64, subject string, m *store.Message, storedAt time
 		t.open = newBatch(after)
 	}
 	t.open.add(subject, m, storedAt)
-	if len(t.open.records) >= c.config.SegmentBytes {
+	t.open.bodies.spill(t.dir)
+	if t.open.size() >= c.config.SegmentBytes {
 		t.open, t.full = nil, t.open
 		c.Wake()
 	}
@@ -109,7 +112,7 @@ func (t *tail) start(last uint64) uint64 {
 	return 0
 }
 
-// prepend puts a batch that is too small for a segment before the open one. It is false if a full batch follows it.
+// prepend puts a batch that is too small for a segment before the open one. It is false if that is not possible.
 func (t *tail) prepend(b *batch) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -117,7 +120,11 @@ func (t *tail) prepend(b *batch) bool {
 		return false
 	}
 	if t.open != nil && t.open.after == b.upto {
-		b.join(t.open)
+		joined, err := b.join(t.open)
+		if err != nil {
+			return false
+		}
+		b = joined
 	}
 	t.open = b
 	return true
