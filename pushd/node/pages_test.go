@@ -10,6 +10,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/gobwas/ws"
+	"github.com/gobwas/ws/wsutil"
+
 	"github.com/pushfleet/pushfleet/client/backend"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testkeeper"
@@ -185,6 +188,32 @@ func TestPageIncludesTheNamedPositionAndAllEdits(t *testing.T) {
 			if err := json.Unmarshal([]byte(body), &page); err != nil || len(page.Messages) != 1 || page.Messages[0].Seq != seq || page.Messages[0].Data != text {
 				t.Fatalf("message %d: %d %s", i, status, body)
 			}
+		}
+	})
+}
+
+func TestAPageAndTheLiveMessagesLeaveNoHole(t *testing.T) {
+	t.Parallel()
+	inEachStore(t, 1000, func(t *testing.T, n *testnode.Node) {
+		if _, err := n.API.SetKnob(t.Context(), "groups.history", pushdapi.KnobSet{Value: "room"}); err != nil {
+			t.Fatal(err)
+		}
+		for sent := 1; sent <= 40; sent++ {
+			publishText(t, n, pushdapi.Send{Group: "room", Class: "stored"}, fmt.Sprint("text ", sent))
+			conn, early, _, err := ws.Dial(t.Context(), fmt.Sprintf("ws://%s/connect?user=u%d&subscribe=room", n.Client(), sent))
+			if err != nil {
+				t.Fatal(err)
+			}
+			if err := wsutil.WriteClientText(conn, []byte(`{"ref":1,"type":"history","group":"room","n":100}`)); err != nil {
+				t.Fatal(err)
+			}
+			member, got := newVisitor(t, conn, early), ""
+			for i := 1; i <= sent; i++ {
+				for !strings.Contains(got, fmt.Sprintf(`"text %d"`, i)) {
+					got += member.await(`"text `)
+				}
+			}
+			conn.Close()
 		}
 	})
 }

@@ -60,7 +60,7 @@ type Reader struct {
 	config  Config
 	now     func() time.Time
 
-	queue chan queuedAsk
+	queue chan *queuedAsk
 	polls chan *jetstream.StreamInfo // see CountExpired
 	cache atomic.Pointer[cache]      // nil while there are no reads
 	heap  heapGuard
@@ -87,7 +87,7 @@ type counters struct {
 func New(client *streams.Client, log *msglog.Log, cursors *acks.Table, config Config) *Reader {
 	config.Deletions = deletion.OrNone(config.Deletions)
 	return &Reader{client: client, log: log, cursors: cursors, config: config, now: time.Now, heap: heapGuard{heap: runtimeHeap, collect: collectBlocks},
-		queue: make(chan queuedAsk, queuedMax), polls: make(chan *jetstream.StreamInfo, 1)}
+		queue: make(chan *queuedAsk, queuedMax), polls: make(chan *jetstream.StreamInfo, 1)}
 }
 
 // Run serves requests until ctx is done, and then fails the requests that are still queued.
@@ -115,7 +115,7 @@ func (r *Reader) Read(a store.Ask) bool {
 		return false
 	}
 	select {
-	case r.queue <- queuedAsk{a, time.Now()}:
+	case r.queue <- &queuedAsk{a, time.Now()}:
 		return true
 	default:
 		return false

@@ -74,6 +74,16 @@ func (m *Set) ToMember(slot uint32, c *conn.Conn, msg slab.Ref, seq uint64, afte
 	m.take(slot, c, b, msg, seq, afterHole)
 }
 
+// LiveAfter returns a position after which a connection gets all stored messages of its groups in that position's shard.
+// It is 0 if there is none.
+func (m *Set) LiveAfter(slot uint32) uint64 {
+	b := m.table.box(slot, toGroups)
+	if b == nil || m.shards.reader(b.shard).Last() == 0 {
+		return 0
+	}
+	return max(b.At, m.shards.reader(b.shard).Last())
+}
+
 // take queues a new message. If the mailbox is behind or may have missed a message, or if the queue is full, the
 // message is read from the store later.
 func (m *Set) take(slot uint32, c *conn.Conn, b *mailbox, msg slab.Ref, seq uint64, afterHole bool) {

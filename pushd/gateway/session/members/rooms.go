@@ -237,7 +237,10 @@ func (m *Set) History(slot uint32, c *conn.Conn, cmd *protocol.Command) (code st
 	if !m.In(c, cmd.Group) {
 		return "forbidden", fmt.Errorf("this connection is not in group %q: join it before asking for its history", cmd.Group)
 	}
-	return m.rooms.History(slot, cmd)
+	if !c.Protocol().Duplex { // the connection ends with the page
+		return m.rooms.History(slot, cmd, 0)
+	}
+	return m.rooms.History(slot, cmd, m.positions.Stored().LiveAfter(slot))
 }
 
 // Publish executes the command of that name.

@@ -53,8 +53,12 @@ type read struct {
 }
 
 // History starts to read a page of a group's stored messages. The caller has checked that the client is a member.
-func (s *Set) History(slot uint32, cmd *protocol.Command) (code string, err error) {
+// Unless liveAfter is 0, the connection gets the messages after that position anyway, so the page need not have them.
+func (s *Set) History(slot uint32, cmd *protocol.Command, liveAfter uint64) (code string, err error) {
 	ask := cmd.Page.Ask(true, cmd.Group)
+	if liveAfter != 0 {
+		ask.Including = max(liveAfter, cmd.Page.After, cmd.Page.Before)
+	}
 	ask.First = ask.After == 0
 	r, own := &read{s.conns.Handle(slot), bytes.Clone(cmd.Ref), cmd.Group, ask.Newest}, 0
 	for _, other := range s.reads {
