@@ -27,11 +27,11 @@ func (s *Set) Expire() {
 		idleFor = 0
 	}
 	for _, shelf := range s.shelves() {
-		high := shelf.High()
+		high, now := shelf.High(), s.Clock() // reading the clock costs more than the visit of a log
 		for range min(high, expirePerCall) {
 			shelf.expireAt = shelf.expireAt%high + 1
 			if log := shelf.At(shelf.expireAt); log.Exists() {
-				log.expire(idleFor, s.GroupIsNewer)
+				log.expire(now, idleFor, s.GroupIsNewer)
 			}
 		}
 		shelf.enforceBytesMax()
@@ -51,20 +51,22 @@ func (s *Set) fitIdle() uint32 {
 }
 
 // expire drops what is too old of one log. groupIsNewer is Config.GroupIsNewer, unless the caller knows the answer.
-func (log Log) expire(idleFor uint32, groupIsNewer func(name string, age time.Duration) bool) {
+func (log Log) expire(now, idleFor uint32, groupIsNewer func(name string, age time.Duration) bool) {
 	l := log.lock()
 	if l.gone {
 		l.unlock()
 		return
 	}
-	if l.age(l.leftAt) >= l.set.TTL.Get() && !l.is(isUsed) {
+	if !l.is(isUsed) && ageAt(now, l.leftAt) >= l.set.TTL.Get() {
 		l.mark(isAwaited|isShared, false)
 		l.deactivate()
 	}
-	l.dropExpired()
+	if l.len() > 0 && ageAt(now, l.entries()[0].at) >= l.set.TTL.Get() {
+		l.dropExpired()
+	}
 	l.trim()
 	useless := func(l locked) bool {
-		return l.state == idle && l.search() == nil && (!l.agreed || l.is(isSpoiled) || msclock.Since(l.set.Clock(), l.leftAt) >= idleFor)
+		return l.state == idle && l.search() == nil && (!l.agreed || l.is(isSpoiled) || msclock.Since(now, l.leftAt) >= idleFor)
 	}
 	drops := useless(l)
 	var search *search
@@ -82,8 +84,10 @@ func (log Log) expire(idleFor uint32, groupIsNewer func(name string, age time.Du
 	}
 }
 
-func (l locked) age(at uint32) time.Duration {
-	return time.Duration(msclock.Since(l.set.Clock(), at)) * time.Millisecond
+func (l locked) age(at uint32) time.Duration { return ageAt(l.set.Clock(), at) }
+
+func ageAt(now, at uint32) time.Duration {
+	return time.Duration(msclock.Since(now, at)) * time.Millisecond
 }
 
 // dropExpired spares the active log of a user, whose client may not have noticed yet that its connection is broken.

@@ -59,7 +59,7 @@ func (log Log) Leave() {
 	case unknown:
 		log.dropIf(locked.isUnknown)
 	case log.shelf.set.TTL.Get() == 0:
-		log.expire(0, func(string, time.Duration) bool { return true }) // the caller may hold the lock of the groups
+		log.expire(log.shelf.set.Clock(), 0, func(string, time.Duration) bool { return true }) // the caller may hold the lock of the groups
 	}
 }
 
