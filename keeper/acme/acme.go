@@ -14,6 +14,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 	"github.com/pushfleet/pushfleet/internal/config/configitem"
+	"github.com/pushfleet/pushfleet/internal/timing/pulse"
 )
 
 // Author is the name under which the keepers change items for ACME.
@@ -97,7 +98,7 @@ func pause(ctx context.Context) bool {
 	select {
 	case <-ctx.Done():
 		return false
-	case <-time.After(checkEvery):
+	case <-pulse.After(checkEvery):
 		return true
 	}
 }

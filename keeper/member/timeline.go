@@ -9,6 +9,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/diagnosis/timeline"
 	"github.com/pushfleet/pushfleet/internal/security/certstate"
 	"github.com/pushfleet/pushfleet/internal/system/build"
+	"github.com/pushfleet/pushfleet/internal/timing/pulse"
 )
 
 // watchChanges records elections and new certificates until ctx ends.
@@ -19,8 +20,6 @@ func (m *Member) watchChanges(ctx context.Context) {
 	}
 	elections := timeline.Elections{Kind: timeline.KindKeeper, Group: "the keepers", Self: m.cfg.Store.ID}
 	var certificates timeline.Certificates
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
 	noted := 0
 	defer func() { m.noteRelease(noted) }()
 	for {
@@ -37,7 +36,7 @@ func (m *Member) watchChanges(ctx context.Context) {
 		}
 		select {
 		case <-changed:
-		case <-tick.C:
+		case <-pulse.After(time.Second):
 		case <-ctx.Done():
 			return
 		}

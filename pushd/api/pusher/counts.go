@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/timing/pulse"
 	"github.com/pushfleet/pushfleet/pushd/api"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol/pusher"
 )
@@ -83,13 +84,11 @@ func (c *Counts) Joined(group string) { c.joined.Store(group, true) }
 
 // Run reports the counts until stop is closed.
 func (c *Counts) Run(stop <-chan struct{}) {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
 	for {
 		select {
 		case <-stop:
 			return
-		case <-tick.C:
+		case <-pulse.After(time.Second):
 			c.round()
 		}
 	}

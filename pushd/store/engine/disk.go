@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/pushfleet/pushfleet/internal/timing/pulse"
 )
 
 // The disk's free space is read every diskEvery, and a test write is made at every syncEvery-th
@@ -52,7 +54,6 @@ func (r *Replica) Disk() (Disk, bool) {
 // watchDisk measures the disk until the engine ends. A store that gets no messages causes no test
 // writes, unless the last one was slow.
 func (r *Replica) watchDisk(dir string) {
-	tick := time.Tick(diskEvery)
 	for n, tested := 0, int64(-1); ; n++ {
 		var st unix.Statfs_t
 		if unix.Statfs(dir, &st) == nil {
@@ -66,7 +67,7 @@ func (r *Replica) watchDisk(dir string) {
 			testWrite(r.store.Dir)
 			r.disk.update(func(w *diskWatch) { w.last.Sync, w.syncing = time.Since(w.syncing), time.Time{} })
 		}
-		if !r.ended.wait(tick) {
+		if !r.ended.wait(pulse.After(diskEvery)) {
 			return
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
+	"github.com/pushfleet/pushfleet/internal/timing/pulse"
 )
 
 // A new store node joins the JetStream cluster by itself, but gets no stream while the lost node is
@@ -44,8 +45,7 @@ func (l *systemLogin) Check(c server.ClientAuthentication) bool {
 // replaceLost removes lost members for which the cluster has a substitute, until the engine ends.
 // JetStream then copies their streams to the substitute. Only the cluster's leader acts.
 func (r *Replica) replaceLost() {
-	tick := time.Tick(time.Second)
-	for leading := (time.Time{}); r.ended.wait(tick); {
+	for leading := (time.Time{}); r.ended.wait(pulse.After(time.Second)); {
 		r.countLeaderless()
 		if !r.server.JetStreamIsLeader() {
 			leading = time.Time{}

@@ -12,6 +12,7 @@ import (
 	"github.com/nats-io/nats.go"
 	"github.com/nats-io/nats.go/jetstream"
 
+	"github.com/pushfleet/pushfleet/internal/timing/pulse"
 	"github.com/pushfleet/pushfleet/pushd/store/engine/filestore"
 )
 
@@ -56,7 +57,7 @@ func (in *Integrity) checkReads() (streams []string, err error) {
 // watchReads records the losses that checkReads finds, until the engine ends.
 func (in *Integrity) watchReads(dir string) {
 	r := &in.reads
-	for tick := time.Tick(checkReadsEvery); in.ended.wait(tick); {
+	for in.ended.wait(pulse.After(checkReadsEvery)) {
 		if _, err := in.checkReads(); err != nil {
 			in.log.Warn("damage may go unnoticed until the next verification of the store", "err", err)
 			return

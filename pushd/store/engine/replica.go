@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/nats-io/nats-server/v2/server"
+
+	"github.com/pushfleet/pushfleet/internal/timing/pulse"
 )
 
 // Replica manages this node's open copy of the store: its place in the cluster, its disk space and its maintenance.
@@ -108,7 +110,6 @@ func (r *Replica) configure(o *server.Options) (err error) {
 
 // settle syncs the directories of new streams until the engine ends, because the server does not sync them.
 func (r *Replica) settle(dir string) {
-	tick := time.Tick(time.Second)
 	streams := r.store.Format.StreamsDir(dir)
 	for last := (time.Time{}); ; {
 		if i, err := os.Stat(streams); err == nil && !i.ModTime().Equal(last) {
@@ -117,7 +118,7 @@ func (r *Replica) settle(dir string) {
 				r.log.Warn("cannot sync the store to disk; stored messages may be lost if the machine loses power", "err", err)
 			}
 		}
-		if !r.ended.wait(tick) {
+		if !r.ended.wait(pulse.After(time.Second)) {
 			return
 		}
 	}

@@ -6,6 +6,8 @@ import (
 
 	"github.com/nats-io/nats-server/v2/server"
 	"golang.org/x/sys/unix"
+
+	"github.com/pushfleet/pushfleet/internal/timing/pulse"
 )
 
 // roomMin is what has to be free on a disk that was full before streams are written
@@ -15,8 +17,7 @@ const roomMin = 32 << 20
 // watchRoom has the server keep streams again when there is room on a disk that was full,
 // until the engine ends. The server by itself writes nothing more until it is restarted.
 func (r *Replica) watchRoom(dir string) {
-	tick := time.Tick(time.Second)
-	for full, off := false, false; r.ended.wait(tick); {
+	for full, off := false, false; r.ended.wait(pulse.After(time.Second)); {
 		r.reopens.Lock() // closed streams would look like a full disk
 		writes := r.server.writes()
 		r.reopens.Unlock()

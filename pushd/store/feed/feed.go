@@ -8,6 +8,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/pushfleet/pushfleet/internal/timing/pulse"
 	"github.com/pushfleet/pushfleet/pushd/store"
 	"github.com/pushfleet/pushfleet/pushd/store/acks"
 	"github.com/pushfleet/pushfleet/pushd/store/msglog"
@@ -58,13 +59,11 @@ func nodeSubject(prefix, node string) string {
 }
 
 func everySecond(ctx context.Context, do func()) {
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-pulse.After(time.Second):
 			do()
 		}
 	}
