@@ -140,8 +140,11 @@ class Pushfleet(Cluster):
     def history(self, user: str, position: str) -> int:
         return len(self.call("GET", f"/v1/users/{user}/messages?after=0{position}")["messages"])
 
-    def is_online(self, user: str) -> bool:
-        return bool(self.call("POST", "/v1/online", {"users": [user]})["online"])
+    def newest(self, group: str, count: int) -> int:
+        return len(self.call("GET", f"/v1/groups/{group}/messages?n={count}")["messages"])
+
+    def online(self, users: list[str]) -> int:
+        return len(self.call("POST", "/v1/online", {"users": users})["online"])
 
 
 class Centrifugo(Cluster):
@@ -194,5 +197,12 @@ class Centrifugo(Cluster):
     def history(self, user: str, _position: str) -> int:
         return len(self.call("POST", "/api/history", {"channel": "user:" + user, "limit": 64})["result"]["publications"])
 
-    def is_online(self, user: str) -> bool:
-        return bool(self.call("POST", "/api/presence_stats", {"channel": "user:" + user})["result"]["num_clients"])
+    def newest(self, group: str, count: int) -> int:
+        return len(self.call("POST", "/api/history", {"channel": group, "limit": count, "reverse": True})["result"]["publications"])
+
+    def online(self, users: list[str]) -> int:
+        queries = [{"channel": "user:" + user} for user in users]
+        if len(queries) == 1:
+            return int(self.call("POST", "/api/presence_stats", queries[0])["result"]["num_clients"])
+        replies = self.call("POST", "/api/batch", {"parallel": True, "commands": [{"presence_stats": query} for query in queries]})["replies"]
+        return sum(reply["presence_stats"]["num_clients"] for reply in replies)

@@ -122,9 +122,15 @@ def member_pages(cluster: Pushfleet, size: int) -> None:
                 page = cluster.call("GET", path + "&after=" + page["members"][-1]["user"])
 
 
-def online_queries(cluster: Either, size: int) -> None:
+def online_queries(cluster: Either, size: int, each: int, count: int) -> None:
     users = list(connect(cluster, size))
-    cluster.time_calls(cluster.is_online, cluster.random.choices(users, k=2000))
+    cluster.time_calls(lambda some: cluster.online(some) == each, [cluster.random.sample(users, k=each) for _ in range(count)])
+
+
+def newest_pages(cluster: Either, size: int) -> None:
+    rooms = cluster.names(size // 100)
+    in_batches(cluster, [{"group": room, "data": cluster.data(), **STORED} for room in 100 * rooms])()
+    cluster.time_calls(lambda room: cluster.newest(room, 30) == 30, cluster.random.choices(rooms, k=2000))
 
 
 def histories(cluster: Either, size: int, with_position: bool) -> None:
@@ -240,11 +246,14 @@ ROWS = [
     Row("Filling a presence room, per member", 90, presence_crowd, peer=True),
     Row("A room's whole member list", 90, member_list, peer=True),
     Row("A page of 100 members", 500, member_pages),
-    Row("Online query", 500, online_queries, peer=True),
+    Row("Online query", 500, partial(online_queries, each=1, count=2000), peer=True),
+    Row("Online query for 100 users", 500, partial(online_queries, each=100, count=300), peer=True),
+    Row("The newest 30 messages of a room", 2_000, newest_pages, peer=True),
     Row("History of 20 messages", 2_000, partial(histories, with_position=False), peer=True),
     Row("History of 20 messages, with a position", 2_000, partial(histories, with_position=True), peer=True),
     Row("Lookup of a message", 5_000, partial(per_message, fields={}, request=lambda m: ("GET", "/v1/messages/" + m["id"]))),
     Row("Deleting a stored message", 2_000, partial(per_message, fields=STORED, request=lambda m: ("POST", "/v1/delete", {"user": m["user"], "id": m["id"]}))),
+    Row("Editing a stored message", 2_000, partial(per_message, fields=STORED, request=lambda m: ("POST", "/v1/send", {"user": m["user"], "id": m["id"], "replace": True, "data": m["data"]}))),
     Row("Erasure, per user", 100, erasure),
     Row("Removing a member", 500, partial(per_member, path="/v1/groups/{group}/members/{user}")),
     Row("Revoking a user's tokens", 500, partial(per_member, path="/v1/users/{user}/tokens")),
