@@ -109,6 +109,37 @@ func TestUserOnCutOffNode(t *testing.T) {
 	})
 }
 
+// TestHoleForLargePackets lets only small packets pass between a user's owner and the user's node. The connections
+// between the two stay open, and stall at the first large message.
+func TestHoleForLargePackets(t *testing.T) {
+	f := startFleet(t, 3, "--knob", "publish.wait=30s")
+	owner, user := f.nodes[1], f.userOwnedByN2()
+	client := f.open(2, claims{"sub": userName(user)}, "")
+	for host, other := range map[string]string{"n2": "n3", "n3": "n2"} {
+		f.lan.IP("netns", "exec", host, "nft", "add table ip hole; add chain ip hole in { type filter hook input priority 0; }; "+
+			"add rule ip hole in ip saddr "+f.lan.Addr(other)+" meta length > 1000 drop")
+	}
+	sent := 0
+	deliverLarge := func() {
+		for range 10 {
+			sent++
+			f.deliver(sent%2, pushdapi.Send{User: userName(user), Data: fmt.Appendf(nil, `[%d,"%08000d"]`, sent, 0)}, 1)
+			client.next(fmt.Sprintf(`"data":[%d,`, sent))
+		}
+	}
+	deliverLarge()
+	testlan.Eventually(t, "the owner reports the detour", func() bool {
+		s := owner.stats()
+		return s != nil && slices.ContainsFunc(s.Links, func(l pushdapi.Link) bool { return l.Node == "n3" && l.Via == "n1" })
+	})
+	deliverLarge()
+	for _, host := range []string{"n2", "n3"} {
+		f.lan.IP("netns", "exec", host, "nft", "delete table ip hole")
+	}
+	f.linked()
+	deliverLarge()
+}
+
 // TestMappedPorts runs links and replicas between hosts that have no route to each other.
 func TestMappedPorts(t *testing.T) {
 	f := startFleetOn(t, 3, func(n *node) {
