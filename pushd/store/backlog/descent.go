@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
+	"github.com/pushfleet/pushfleet/pushd/store/readcopy"
 	"github.com/pushfleet/pushfleet/pushd/store/streams"
 )
 
@@ -54,7 +55,7 @@ func (d *descent) fill(ctx context.Context) error {
 			from = max(d.after, end-min(end, span))
 			newer, err = d.readLog(ctx, from)
 		}
-	} else if !d.started || copied.Upto+1 < d.before {
+	} else if d.needsLog(&copied) {
 		newer, err = d.readLog(ctx, max(copied.Upto, d.after))
 	}
 	if !d.started {
@@ -70,6 +71,15 @@ func (d *descent) fill(ctx context.Context) error {
 		return store.ErrUnavailable
 	}
 	return err
+}
+
+// needsLog reports whether the log may have a wanted record that follows the copy. Any replica can get that request,
+// also one that has just failed.
+func (d *descent) needsLog(copied *readcopy.Result) bool {
+	if d.started {
+		return copied.Upto+1 < d.before
+	}
+	return !copied.Complete || d.confirmed == 0 || copied.Upto < d.confirmed
 }
 
 // readLog sets read to the log's records between a position and before, and returns the number of later records.
