@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
@@ -43,7 +44,7 @@ func (p *Server) serveOnline(w http.ResponseWriter, r *http.Request, _ names) {
 	}
 	result := pushdapi.OnlineUsers{Online: []string{}, UnansweredNodes: unanswered}
 	for i, user := range query.Users {
-		if online[i] {
+		if online[i] && !slices.Contains(result.Online, user) {
 			result.Online = append(result.Online, user)
 		}
 	}

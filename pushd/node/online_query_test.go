@@ -50,7 +50,7 @@ func TestEveryNodeKnowsWhoIsOnline(t *testing.T) {
 		}
 	}
 	for _, n := range nodes {
-		if got := onlineAt(t, n, users); !slices.Equal(got, want) {
+		if got := onlineAt(t, n, append(users[:len(users)-1:len(users)-1], users[0])); !slices.Equal(got, want) {
 			t.Errorf("%s: %v, want %v", n.Name(), got, want)
 		}
 	}

@@ -3,6 +3,7 @@
 package e2e
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"net"
@@ -14,6 +15,8 @@ import (
 	"sync"
 	"testing"
 
+	"github.com/pushfleet/pushfleet/client/backend"
+	"github.com/pushfleet/pushfleet/client/publish"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testlan"
 )
 
@@ -92,4 +95,18 @@ func TestUsersOnlineInTheFleet(t *testing.T) {
 
 	n1.proc.Kill()
 	is(both, "offline")
+}
+
+func TestOnlineQueryOutlastsAFrozenOwner(t *testing.T) {
+	f := startFleet(t, 3)
+	user := userName(f.userOwnedByN2())
+	f.open(2, claims{"sub": user}, "")
+	api := backend.NewAPI("http://localhost", publish.Options{Transport: &http.Transport{DisableKeepAlives: true,
+		DialContext: func(context.Context, string, string) (net.Conn, error) { return net.Dial("unix", f.nodes[0].socket) }}})
+	f.nodes[1].proc.Pause()
+	defer f.nodes[1].proc.Resume()
+	got, err := api.Online(t.Context(), user, "absent")
+	if err != nil || !slices.Equal(got.Users, []string{user}) || !slices.Equal(got.UnansweredNodes, []string{"n2"}) {
+		t.Errorf("got %+v, %v", got, err)
+	}
 }

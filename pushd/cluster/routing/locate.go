@@ -59,6 +59,21 @@ func (n *Node) Locate(l *Lookup) {
 	n.locator.askAll(l, &byOwner, true)
 }
 
+// LocateEverywhere continues an open lookup without its owners' help, by asking all other members.
+func (n *Node) LocateEverywhere(l *Lookup) {
+	var all grouping[int]
+	for _, p := range n.locator.sorted {
+		for i := range l.Names {
+			if len(l.asked) > 0 && !l.Online[i] && p != n.locator.self {
+				all.add(p, i)
+			}
+		}
+	}
+	if len(all.groups) > 0 {
+		n.locator.askAll(l, &all, false)
+	}
+}
+
 // askAll sends each member the users that have some indexes.
 func (lc *locator) askAll(l *Lookup, who *grouping[int], asOwner bool) {
 	l.asked = append(l.asked, lc.self) // keeps the lookup open
