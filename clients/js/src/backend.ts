@@ -274,17 +274,18 @@ export function serverApi(nodes: string | string[], options: Options = {}): Serv
 
   async function send(target: string, init: RequestInit): Promise<Response> {
     if (!addresses.length) throw failure("unreachable", "the server API needs at least one address");
+    const reads = init.method === "GET" || target === "/v1/online";
     for (let at = current, left = addresses.length - 1; ; left--) {
       const next = (at + 1) % addresses.length;
       try {
         const response = await (options.fetch ?? fetch)(`${addresses[at]}${target}`, { ...init, signal: AbortSignal.timeout(timeoutMs) });
         if (response.status < 502) return response;
         current = next;
-        if (!left || init.method !== "GET") return response;
+        if (!left || !reads) return response;
         await response.body?.cancel();
       } catch (error) {
         current = next;
-        if (!left || init.method !== "GET" && !neverSent(error)) throw error;
+        if (!left || !reads && !neverSent(error)) throw error;
       }
       at = next;
     }

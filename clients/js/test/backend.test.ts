@@ -104,7 +104,7 @@ test("setFollow returns the nodes that did not respond", async () => {
 
 test("serverApi moves on to the next address, and repeats only what is safe to repeat", async () => {
   const refused = new TypeError("fetch failed", { cause: { code: "ECONNREFUSED" } }), reset = new TypeError("fetch failed", { cause: { code: "ECONNRESET" } });
-  const f = async (call: "user" | "kick", fault: Error | number, hosts: string, succeeds: boolean): Promise<void> => {
+  const f = async (call: "user" | "kick" | "online", fault: Error | number, hosts: string, succeeds: boolean): Promise<void> => {
     let asked = "";
     const api = serverApi(["http://a/", "http://b"], {
       fetch(url) {
@@ -113,12 +113,14 @@ test("serverApi moves on to the next address, and repeats only what is safe to r
         return typeof fault === "number" ? Promise.resolve(new Response("", { status: fault })) : Promise.reject(fault);
       },
     });
-    assert.equal(await api[call]("ann").then(() => true, () => false), succeeds);
+    assert.equal(await (call === "online" ? api.online(["ann"]) : api[call]("ann")).then(() => true, () => false), succeeds);
     await api.jobs().catch(() => undefined);
     assert.equal(asked, hosts);
   };
   await f("user", reset, "abb", true);
   await f("user", 503, "abb", true);
+  await f("online", reset, "abb", true);
+  await f("online", 503, "abb", true);
   await f("kick", refused, "abb", true);
   await f("kick", reset, "ab", false);
   await f("kick", 502, "ab", false);
