@@ -227,6 +227,7 @@ func clientIncidents() []scenario {
 			repeat(s.ctx, 30, func() { s.idleClient(s.phones[random.IntN(s.users)], time.Hour) })
 		}),
 		when("release-leaks-subscriptions", sudden|unrecorded, func(s *site) {
+			s.setKnob("conn.groups_max", "64") // the leak would take minutes to reach the default
 			s.reconnect(s.isVictim, func(h *habits) {
 				withClaim("binds", func() any { return []string{"shop:*", "chat:*"} })(h)
 				h.survives = func(l *link) bool {
