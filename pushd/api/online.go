@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"net/http"
-	"slices"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
@@ -43,8 +42,10 @@ func (p *Server) serveOnline(w http.ResponseWriter, r *http.Request, _ names) {
 		return
 	}
 	result := pushdapi.OnlineUsers{Online: []string{}, UnansweredNodes: unanswered}
+	listed := map[string]bool{}
 	for i, user := range query.Users {
-		if online[i] && !slices.Contains(result.Online, user) {
+		if online[i] && !listed[user] {
+			listed[user] = true
 			result.Online = append(result.Online, user)
 		}
 	}
