@@ -44,7 +44,7 @@ func (c *Copy) Erase(ctx context.Context, entry, upto uint64, covers Covers) err
 		return store.ErrUnavailable
 	}
 	c.erasures = append(c.erasures, erasure{covers, upto, time.Now()})
-	c.tail.update(func() { c.tail.open, c.tail.full, c.tail.from = nil, nil, upto })
+	c.eraseTail(upto)
 	c.config.Erased = entry
 	if c.contents.identity == 0 { // the files have not been opened
 		return c.remove()

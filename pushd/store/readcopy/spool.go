@@ -10,7 +10,7 @@ import (
 const spillBytes = 256 << 10
 
 // spool is a series of bytes that only grows. Its older part can be in a file without a name, which the kernel caches.
-// A copy of a spool stays readable while the original grows. The file is closed when the last copy is collected.
+// A copy of a spool stays readable while the original grows. The file is closed by an erasure, or when the last copy is collected.
 type spool struct {
 	file    *os.File
 	spilled int64

@@ -2,7 +2,9 @@ package readcopy
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"reflect"
 	"testing"
@@ -52,6 +54,24 @@ func TestTheTailKeepsItsBodiesOffTheHeap(t *testing.T) {
 		want, old := read(inMemory), read(&earlier)
 		if !reflect.DeepEqual(read(&head), want) || !reflect.DeepEqual(old, want[:len(old)]) {
 			t.Errorf("%s: the messages differ from those of a batch in memory", name)
+		}
+	}
+}
+
+func TestAnErasureClosesTheFilesOfDroppedBatchesToo(t *testing.T) {
+	c := New(nil, nil, Config{Dir: filepath.Join(t.TempDir(), "copy")}, nil)
+	c.tail.setActive(true)
+	var files []*os.File
+	for _, seq := range []uint64{1, 5} { // the second does not continue the first, and replaces its batch
+		c.Add(seq-1, "push.u.x", &store.Message{Seq: seq, To: []byte("x"), Data: make([]byte, spillBytes)}, time.Unix(1, 0))
+		files = append(files, c.tail.open.bodies.file)
+	}
+	if err := c.Erase(t.Context(), 1, 5, func(uint64, []byte, []byte) bool { return true }); err != nil {
+		t.Fatal(err)
+	}
+	for i, file := range files {
+		if _, err := file.Stat(); !errors.Is(err, os.ErrClosed) {
+			t.Errorf("file %d is not closed: %v", i, err)
 		}
 	}
 }

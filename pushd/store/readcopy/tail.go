@@ -1,8 +1,11 @@
 package readcopy
 
 import (
+	"os"
+	"slices"
 	"sync"
 	"time"
+	"weak"
 
 	"github.com/pushfleet/pushfleet/pushd/store"
 )
@@ -17,6 +20,7 @@ type tail struct {
 	from   uint64 // earlier records may have been erased since the node got them
 	open   *batch // only grows
 	full   *batch
+	files  []weak.Pointer[os.File] // of the spools, also of dropped batches that are not collected yet
 
 	// The log may have displaced a message before it was copied. Only the number of its subject's newer messages then
 	// shows the loss, so the log must be read too until the copy has them all; see msglog/hole.go.
@@ -38,11 +42,37 @@ func (c *Copy) Add(after uint64, subject string, m *store.Message, storedAt time
 		t.open = newBatch(after)
 	}
 	t.open.add(subject, m, storedAt)
-	t.open.bodies.spill(t.dir)
+	t.spill()
 	if t.open.size() >= c.config.SegmentBytes {
 		t.open, t.full = nil, t.open
 		c.Wake()
 	}
+}
+
+// spill needs the lock.
+func (t *tail) spill() {
+	bodies := &t.open.bodies
+	before := bodies.file
+	bodies.spill(t.dir)
+	if bodies.file != before {
+		t.files = slices.DeleteFunc(t.files, func(f weak.Pointer[os.File]) bool { return f.Value() == nil })
+		t.files = append(t.files, weak.Make(bodies.file))
+	}
+}
+
+// eraseTail drops the tail, and frees the disk blocks of all its batches. It then takes only the records after a position.
+func (c *Copy) eraseTail(upto uint64) {
+	c.mu.Lock() // waits for the reads that use a file
+	defer c.mu.Unlock()
+	t := &c.tail
+	t.update(func() {
+		for _, f := range t.files {
+			if file := f.Value(); file != nil {
+				file.Close()
+			}
+		}
+		t.open, t.full, t.files, t.from = nil, nil, nil, upto
+	})
 }
 
 // update changes the tail under its lock.
