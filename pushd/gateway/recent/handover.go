@@ -211,7 +211,7 @@ func (s *Shelf) restore(name string, saved *savedLog, in *slab.Incoming) (Log, e
 		l.base = saved.base
 	}
 	l.head = saved.head - Index(len(saved.entries))
-	l.mark(isUnseen, false)
+	l.mark(isUnseen|isUnissued, false)
 	l.baseChanged = saved.extra.changed
 	l.changed, l.evictedAt, l.leftAt, l.localAt = saved.extra.changed, saved.extra.evictedAt, saved.leftAt, saved.localAt
 	switch {

@@ -30,6 +30,7 @@ type answer struct {
 
 	changed, baseChanged int64 // see record
 	touched, overflowed  bool
+	unseen               bool // until this query; see isUnseen
 }
 
 // Fields of queries, answers and their messages.
@@ -53,6 +54,7 @@ const (
 	fieldUntouched
 	fieldOverflowed
 	fieldBaseChanged
+	fieldUnseen
 )
 
 // userPrefix marks a user in a query. No group begins with it, so release 0.9.0 answers that it has no such log.
@@ -104,6 +106,7 @@ func (s *Set) Answer(encoded []byte, epoch string, bytesMax int64) []byte {
 		}
 		return e
 	}
+	e.Bool(fieldUnseen, l.is(isUnseen))
 	l.show()
 	l.dropExpired()
 	found := 0
@@ -123,7 +126,7 @@ func (s *Set) Answer(encoded []byte, epoch string, bytesMax int64) []byte {
 			break
 		}
 	}
-	if from == l.first() {
+	if from == l.first() && !l.ofUsers {
 		e.Uint(fieldBaseChanged, uint64(max(1, l.baseChanged)))
 	}
 	e.Uint(fieldBase, uint64(l.positionAt(from)))
@@ -189,6 +192,8 @@ func decodeAnswer(b []byte) *answer {
 			a.changed = int64(r.Uint)
 		case fieldUntouched:
 			a.touched = false
+		case fieldUnseen:
+			a.unseen = true
 		case fieldOverflowed:
 			a.overflowed = true
 		case fieldMessage:

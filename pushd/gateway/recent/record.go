@@ -18,7 +18,8 @@ type record struct {
 	// changed is when a group last had a message, or may have had one, in µs since 1970. For a user it is when the
 	// positions began. See unchanged.go.
 	changed int64
-	// baseChanged is changed without the entries, or later.
+	// baseChanged is changed without the entries, or later. For a user it is like changed, but only for the positions
+	// that this node has issued.
 	baseChanged int64
 	// basePublished is slab.Meta.Published of the message that leads to base, or 0 if that is not known.
 	basePublished int64
@@ -69,6 +70,7 @@ const (
 	isUnseen                        // of a user: neither a client nor another node has its positions yet
 	hasDropped                      // see Log.NoteDrops
 	isUnconfirmed                   // of a group: its messages may not reach this node yet; see Log.Confirm
+	isUnissued                      // of a user: this node has never issued these positions, not even from an earlier log
 )
 
 func (r *record) is(f flags) bool { return r.flags&f != 0 }

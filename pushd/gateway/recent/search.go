@@ -388,6 +388,7 @@ func (s *search) adopt(l locked, r *round, a *answer) {
 	switch {
 	case l.ofUsers:
 		l.show()
+		l.mark(isUnissued, l.is(isUnissued) && a.unseen)
 		l.changed, l.former, r.formerAge = min(l.changed, a.changed), by, s.formerAge(l)
 		if diverged { // a client's position is found as it is, or not at all
 			l.former, r.formerAge = 0, -1
@@ -398,7 +399,7 @@ func (s *search) adopt(l locked, r *round, a *answer) {
 		l.changed = a.changed
 	}
 	l.baseChanged = a.changed
-	if !whole {
+	if !whole || l.ofUsers {
 		l.baseChanged = l.changed
 	}
 	if l.evictedAt = 0; a.overflowed || !whole {

@@ -44,7 +44,7 @@ func (l locked) begin(afterLoss bool) {
 	switch {
 	case l.ofUsers:
 		l.changed = l.set.birth()
-		l.mark(isUnseen, !afterLoss && l.set.inFleet.Load())
+		l.mark(isUnseen|isUnissued, !afterLoss && l.set.inFleet.Load())
 	case afterLoss:
 		l.changed = l.set.changeAt(0)
 	case l.set.inFleet.Load() && l.name().Text == Broadcasts:
@@ -114,13 +114,24 @@ func (l locked) compareChanges(answers [][]byte, exact bool) {
 }
 
 // Show must be called before a client gets a position in a user's log. A login can wait for seconds, and the positions
-// begin only when it ends.
+// begin only when it ends. If another node has asked for them meanwhile, that still holds for this node's clients.
 func (log Log) Show() {
 	if log.Exists() {
 		l := log.lock()
 		defer l.unlock()
-		l.show()
+		if l.show(); l.is(isUnissued) {
+			l.baseChanged = l.set.birth()
+			l.mark(isUnissued, false)
+		}
 	}
+}
+
+// NoteReturn must be called when the login of a client with a position begins. That client is owed the messages from
+// before its hello, so Show must not date the positions.
+func (log Log) NoteReturn() {
+	l := log.lock()
+	defer l.unlock()
+	l.mark(isUnissued, false)
 }
 
 func (l locked) show() {
@@ -161,6 +172,17 @@ func (log Log) UnchangedFor(user Log, place Place) bool {
 	changed, known := log.changedUpTo(place.At)
 	born, placed := user.changedUpTo(0)
 	return known && placed && changed <= born
+}
+
+// UnchangedForOwn is like UnchangedFor, for a client whose position this node has issued.
+func (log Log) UnchangedForOwn(user Log, place Place) bool {
+	if !user.Exists() {
+		return false
+	}
+	changed, known := log.changedUpTo(place.At)
+	l := user.lock()
+	defer l.unlock()
+	return known && l.agreed && changed <= max(l.changed, l.baseChanged)
 }
 
 // MayHaveHadMessage is false if no message to a group has ever reached this node.

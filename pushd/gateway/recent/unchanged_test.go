@@ -118,6 +118,53 @@ func TestAdoptionEndsTheSlackOfAConfirmation(t *testing.T) {
 	}
 }
 
+// A user's login waits on one node, and a second node takes its positions. A group is confirmed only after that.
+func TestPositionsCountFromTheHelloOnTheirOwnNode(t *testing.T) {
+	f := func(what string, onLender bool, before, after func(lender, borrower Log), unchanged bool) {
+		t.Helper()
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 2)
+			var users []Log
+			for _, g := range w.gateways {
+				user := g.Users.Open("ann", false)
+				users = append(users, user)
+				if len(users) == 2 {
+					before(users[0], user)
+				}
+				user.Search(nil, func() {})
+				for w.step() {
+				}
+			}
+			after(users[0], users[1])
+			g, user := w.gateways[1], users[1]
+			if onLender {
+				g, user = w.gateways[0], users[0]
+			}
+			time.Sleep(time.Second)
+			log := g.Open("room")
+			log.Confirm()
+			user.Show()
+			g.start()
+			if log.UnchangedFor(user, log.End()) {
+				t.Errorf("%s: a client of the other node is spared its gap", what)
+			}
+			if got := log.UnchangedForOwn(user, log.End()); got != unchanged {
+				t.Errorf("%s: unchanged is %t", what, got)
+			}
+			g.add(1)
+			if log.UnchangedForOwn(user, log.End()) {
+				t.Errorf("%s: a message is hidden", what)
+			}
+		})
+	}
+	nothing := func(_, _ Log) {}
+	f("the first node", true, nothing, nothing, true)
+	f("the second node", false, nothing, nothing, true)
+	f("an earlier hello on the first node", false, func(lender, _ Log) { lender.Show() }, nothing, false)
+	f("an earlier hello on the same node", false, nothing, func(_, borrower Log) { borrower.Show() }, false)
+	f("a client that returns", false, nothing, func(_, borrower Log) { borrower.NoteReturn() }, false)
+}
+
 // showUser returns the log of a user whose positions begin now.
 func (g *gateway) showUser() Log {
 	user := g.Users.Open("ann", false)

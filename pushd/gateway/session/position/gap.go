@@ -29,8 +29,11 @@ func (t *Tracker) incomplete(slot uint32, c *conn.Conn) {
 // hasMissed is the rule for the gap of a login, for a subscription that has no place. A position that is not found gives a
 // gap. A client without a position is spared only if the log shows that there was nothing to miss.
 func (g *Subscriptions) hasMissed(r, user *subscription) bool {
-	isMember := r.reason == "replay"
-	return isMember && !(r.uncovered && user.placed && r.log.UnchangedFor(user.log, r.place))
+	isMember, unchanged := r.reason == "replay", r.log.UnchangedFor
+	if user.issuedHere {
+		unchanged = r.log.UnchangedForOwn
+	}
+	return isMember && !(r.uncovered && user.placed && unchanged(user.log, r.place))
 }
 
 // countReturn measures the service of a client that resumes. Its gap counts if it has lost messages against the

@@ -145,6 +145,10 @@ func (s *Start) subscribeUser() {
 		}
 		return
 	}
+	if r.resumes {
+		r.issuedHere = p.Epoch == t.node.Epoch
+		log.NoteReturn()
+	}
 	_, position, agreed := log.Start(r.place.At)
 	t.states[s.slot] = placeOf(r.place.At, position)
 	if s.resume.WasAway && !r.resumes { // the client that has left is another one

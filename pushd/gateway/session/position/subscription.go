@@ -65,6 +65,7 @@ type subscription struct {
 	owesPosition bool // the client needs a position frame when it has caught up
 	summed       bool // the connection's sum covers it; see sum.go
 	bySum        bool // it resumes from that sum, together with the connection's other groups
+	issuedHere   bool // of a user: the client's position is from this node, and has no sum
 }
 
 func (r *subscription) isGroup(name string) bool { return !r.name.IsUser && r.name.Text == name }
