@@ -3,6 +3,7 @@
 package node_test
 
 import (
+	"bytes"
 	"fmt"
 	"net/http"
 	"os"
@@ -153,6 +154,33 @@ func TestAdmissionOutlastsARestartAndARestore(t *testing.T) {
 	c = resumeAs(t, other, "ann", earliest(pos), "room")
 	c.nextMessage("m1")
 	c.nextMessage("m2")
+}
+
+// The new store has other ticket keys until the restore ends.
+func TestClientThatReturnsDuringARestoreKeepsItsJoin(t *testing.T) {
+	t.Parallel()
+	lost := startWithTokens(t, withInbox)
+	c := resumeAs(t, lost, "ann", "", "room")
+	storeToGroup(t, lost, "room", "m1")
+	c.nextMessage("m1")
+	pos := c.pos()
+	c.leave(lost)
+	storeToGroup(t, lost, "room", "m2")
+	file := backUp(t, lost)
+
+	n := startWithTokens(t, withInbox)
+	storeToGroup(t, n, "room", "m3")
+	c = nil
+	_, err := n.API.RestoreStore(t.Context(), "", bytes.NewReader(file), func(s pushdapi.RestoreStep) {
+		if s.Step == pushdapi.StepKeep && c == nil {
+			c = resumeAs(t, n, "ann", pos, "room")
+		}
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	c.nextMessage("m2")
+	c.nextMessage("m3")
 }
 
 func TestEveryFollowDeliversAndLeavesRoomToSubscribe(t *testing.T) {

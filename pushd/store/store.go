@@ -44,6 +44,8 @@ type Reader interface {
 	Admit(Admission) bool
 	// TicketKeys returns the keys of the tickets in positions, of which the first signs. It is nil until the store has been open.
 	TicketKeys() []string
+	// Paused reports whether a restore or a shrink has paused the store. A restore adds the keys of its backup.
+	Paused() bool
 	// Last is the position up to which Events.Arrived has been given the messages for this node.
 	Last() uint64
 	// Began is the position after which Events.Arrived is given them.

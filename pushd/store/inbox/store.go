@@ -19,6 +19,9 @@ func (b *Inbox) Admit(a store.Admission) bool { return b.Admissions.Admit(a) }
 // TicketKeys implements store.Reader.
 func (b *Inbox) TicketKeys() []string { return streams.TicketKeys(b.Log.Info()) }
 
+// Paused implements store.Reader.
+func (b *Inbox) Paused() bool { return b.Log.Paused() }
+
 // Last implements store.Reader.
 func (b *Inbox) Last() uint64 { return b.Log.Last() }
 

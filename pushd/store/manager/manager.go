@@ -294,6 +294,12 @@ func (r *Manager) TicketKeys() []string {
 	return nil
 }
 
+// Paused is inbox.Inbox.Paused; false while there is none.
+func (r *Manager) Paused() bool {
+	b := r.now.Load()
+	return b != nil && b.Paused()
+}
+
 // SetMember is admissions.Table.SetMember.
 func (r *Manager) SetMember(ctx context.Context, user, group string, in bool) error {
 	b := r.Await(ctx)

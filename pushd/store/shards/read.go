@@ -22,6 +22,9 @@ func (s *Store) Last() uint64 { return s.Main().Last() }
 // TicketKeys are those of the main shard.
 func (s *Store) TicketKeys() []string { return s.Main().TicketKeys() }
 
+// Paused is that of the main shard.
+func (s *Store) Paused() bool { return s.Main().Paused() }
+
 // Began is that of the main shard.
 func (s *Store) Began() uint64 { return s.Main().Began() }
 

@@ -131,6 +131,9 @@ func (m *Memory) Ack(user string, seq uint64) {
 // TicketKeys implements store.Reader.
 func (m *Memory) TicketKeys() []string { return []string{"key"} }
 
+// Paused implements store.Reader.
+func (m *Memory) Paused() bool { return false }
+
 // Admit implements store.Reader. Memory ignores store.Ask.Limited, and so needs no admissions.
 func (m *Memory) Admit(store.Admission) bool {
 	return true

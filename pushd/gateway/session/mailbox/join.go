@@ -121,6 +121,9 @@ func (js *joins) resolve(slot uint32, c *conn.Conn, b *mailbox, j *joining) bool
 	if began == 0 || js.reader(b).TicketKeys() == nil { // the successor of an upgrade knows its beginning first
 		return false
 	}
+	if j.brought != nil && len(j.brought.tickets) > 0 && js.reader(b).Paused() { // their key may be in the backup
+		return false
+	}
 	if b.since <= store.CameFirst {
 		b.since = began
 	}

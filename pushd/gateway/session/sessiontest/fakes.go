@@ -50,6 +50,8 @@ func (StoreNode) Admit(store.Admission) bool { return true }
 
 func (StoreNode) TicketKeys() []string { return []string{"key"} }
 
+func (StoreNode) Paused() bool { return false }
+
 func (StoreNode) Prepares() bool { return false }
 
 func (StoreNode) Prepare(_, _ []string, _ func()) bool { return false }
