@@ -133,6 +133,7 @@ func CheckMajority(members []keeperapi.Member, gone string) *keeperapi.Error {
 		return nil
 	}
 	voters, running := 0, 0
+	var behind []string
 	for _, m := range members {
 		if !m.Voter || m.ID == gone {
 			continue
@@ -142,10 +143,15 @@ func CheckMajority(members []keeperapi.Member, gone string) *keeperapi.Error {
 		}
 		if voters++; m.OK || m.Leader {
 			running++
+		} else if m.Reason == keeperapi.MemberBehind {
+			behind = append(behind, m.ID)
 		}
 	}
-	if 2*running <= voters {
-		return refuse(keeperapi.CodeRange, "without %s, %d of %d keepers would be running, which is not a majority: start or remove the others first, or join another host", gone, running, voters)
+	switch {
+	case 2*running > voters:
+		return nil
+	case 2*(running+len(behind)) > voters: // one slow write to its disk is enough for that
+		return refuse(keeperapi.CodeBusy, "without %s, the majority needs the keeper %s, which is still catching up; try again", gone, behind[0])
 	}
-	return nil
+	return refuse(keeperapi.CodeRange, "without %s, %d of %d keepers would be running, which is not a majority: start or remove the others first, or join another host", gone, running, voters)
 }

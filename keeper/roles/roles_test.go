@@ -108,3 +108,23 @@ func TestReplicaWaitsBeforeItReturnsToAHost(t *testing.T) {
 	f(5, "c gave up a replica")
 	f(6, "c is starting its replica")
 }
+
+func TestRemovalWaitsForAKeeperThatIsBehind(t *testing.T) {
+	f := func(reason string, want keeperapi.Code) {
+		t.Helper()
+		members := []keeperapi.Member{
+			{ID: "a", Voter: true, Known: true, OK: true},
+			{ID: "b", Voter: true, Leader: true},
+			{ID: "c", Voter: true, Known: true, Reason: reason},
+		}
+		if no := roles.CheckMajority(members, "a"); no == nil || no.Code != want {
+			t.Errorf("%s: got %v, want the code %s", reason, no, want)
+		}
+		if no := roles.CheckMajority(members, "c"); no != nil {
+			t.Errorf("%s: the keeper itself cannot be removed: %v", reason, no)
+		}
+	}
+	f(keeperapi.MemberBehind, keeperapi.CodeBusy)
+	f(keeperapi.MemberBehind+"; disk error: no room", keeperapi.CodeRange)
+	f("not responding", keeperapi.CodeRange)
+}

@@ -344,6 +344,9 @@ type Member struct {
 	DiskFree uint64 `json:"disk_free_bytes,omitempty"`
 }
 
+// MemberBehind is the Reason of a member that follows the leader and has no disk error, but lacks entries.
+const MemberBehind = "behind"
+
 // Counts are of nodes.
 type Counts struct {
 	Total   int `json:"total"`
