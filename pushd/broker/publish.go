@@ -18,7 +18,7 @@ var (
 	ErrMoved     = errors.New("the node is being upgraded") // nothing was published; the successor process can do it
 	ErrBusy      = errors.New("too many responses are pending")
 	ErrNoMemory  = errors.New("the node's message memory is exhausted; retry later")
-	ErrNotStored = errors.New("the message may not have been stored: send it again with the same id, which prevents duplicates")
+	ErrNotStored = errors.New("the message may not have been stored: send it again with the same id")
 	ErrStreams   = errors.New("too many publish streams; close one or raise the knob publish.streams_max")
 )
 
