@@ -64,6 +64,13 @@ func startRegulars(t *testing.T) *regulars {
 	testlan.Eventually(t, "the nodes count their users", func() bool {
 		return !slices.ContainsFunc(v.nodes, func(n *node) bool { return unserved(n).Of < 25 })
 	})
+	// A rollout skips the nodes on which the keepers know of no users, and a node reports every two seconds.
+	reported := keeperapi.TimeOf(time.Now().Add(2 * time.Second))
+	testlan.Eventually(t, "the keepers know of the users", func() bool {
+		var nodes []keeperapi.NodeInfo
+		out, _ := v.try("", "nodes", "-o", "json")
+		return json.Unmarshal([]byte(out), &nodes) == nil && !slices.ContainsFunc(nodes, func(n keeperapi.NodeInfo) bool { return n.Seen < reported })
+	})
 	return v
 }
 

@@ -64,7 +64,7 @@ func TestStepsForALeakEndEveryStolenToken(t *testing.T) {
 	root := testlan.ShortDir(t)
 	j.refused("was revoked", "g1", "join", leaked, "--root", t.TempDir())
 
-	// A new gateway must not fall back to the old key while it cannot reach the keepers.
+	// A new gateway must not fall back to the old key. It admits nobody until it has copied the fleet's revocations.
 	j.do("g1", "join", template, "--root", root)
 	if _, err := os.Stat(root + "/etc/pushd/client-token-keys"); err == nil {
 		t.Error("the new gateway has the replaced key")
@@ -73,7 +73,7 @@ func TestStepsForALeakEndEveryStolenToken(t *testing.T) {
 		j.lan.Cut("g1", member.id)
 	}
 	gateway := j.bootRoot("g1", root)
-	gateway.answersLogin(stolen, http.StatusUnauthorized)
+	gateway.answersLogin(stolen, http.StatusServiceUnavailable)
 	for _, member := range j.nodes {
 		j.lan.Join("g1", member.id)
 	}
