@@ -57,3 +57,23 @@ func TestListIsPartialWhileANodeIsBeingAdmitted(t *testing.T) {
 		first.knows("gw-1@a:1 …")
 	})
 }
+
+func TestFormerLeaderDoesNotTakeTheNodesForStopped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := open(t)
+		b.sessions = New(b.sessions.cfg)
+		ctx, resign := context.WithCancel(t.Context())
+		defer resign()
+		go b.sessions.Open(ctx, func() string { return "" })
+		synctest.Wait()
+		b.social("gw-1", "a:1", "").knows("gw-1@a:1")
+		if b.sessions.Fleet().Partial {
+			t.Error("the leader has not heard from all nodes")
+		}
+		resign()
+		<-time.After(time.Second)
+		if !b.sessions.Fleet().Partial {
+			t.Error("the former leader still judges the fleet")
+		}
+	})
+}

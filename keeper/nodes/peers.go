@@ -55,6 +55,14 @@ func (p *Peers) Lead() {
 	p.Frame.Set(nil)
 }
 
+// Resign must be called before the sessions end with a leadership. A request that is still under way would otherwise
+// take all nodes for stopped.
+func (p *Peers) Resign() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.looked = false
+}
+
 // Hello notes what a node says when it connects.
 func (p *Peers) Hello(h *keeperapi.Hello) {
 	if h.Peer == nil {

@@ -129,6 +129,7 @@ func (d *Sessions) Open(ctx context.Context, away func() string) {
 	steering.Go(func() { d.keepUses(ctx) })
 	d.report(ctx)
 	steering.Wait()
+	d.peers.Resign()
 	d.mu.Lock()
 	d.open = false
 	all := slices.Collect(maps.Values(d.sessions))
