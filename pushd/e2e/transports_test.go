@@ -265,7 +265,7 @@ func (r *transportRun) historyOf(number int, c *recipient) testdelivery.Client {
 	for _, e := range c.events {
 		conn, at := &client.Connections[len(client.Connections)-1], e.at.Sub(r.began)
 		switch {
-		case e.Event == "open", e.Event == "gap" && c.kind.polls(): // each poll is a connection
+		case e.Event == "open", e.Event == "signed-in", e.Event == "gap" && c.kind.polls(): // each poll is a connection
 			conn.To = at
 			client.Connections = append(client.Connections, testdelivery.Connection{From: at, To: testdelivery.Never, Resumed: c.kind != pusherJS})
 			conn = &client.Connections[len(client.Connections)-1]

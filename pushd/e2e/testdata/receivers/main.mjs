@@ -57,6 +57,7 @@ function pusher({ url, client: user }, say) {
   client.connection.bind("message", ({ event, channel, data }) => {
     if (event === "message") say("data", { code: Number(data) });
     if (event === "pushfleet:gap") say("gap");
+    if (event === "pusher:signin_success") say("signed-in"); // the user's messages can come before the open event
     if (event === "pusher_internal:subscription_succeeded" && channel.startsWith("#")) say("open"); // the user's channel comes last
   });
   client.connection.bind("disconnected", () => say("closed"));
