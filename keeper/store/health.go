@@ -4,6 +4,8 @@ import (
 	"context"
 	"slices"
 	"time"
+
+	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
 )
 
 // Health is what the leader knows of a member.
@@ -92,7 +94,7 @@ func judge(before Health, m seen, l look) Health {
 	h.Lag = l.committed - min(l.committed, h.LastIndex)
 	stands := h.Lag > 0 && before.Lag > 0 && h.LastIndex == before.LastIndex
 	if h.OK && (h.Lag > lagMax || stands) {
-		h.OK, h.Reason = false, "behind"
+		h.OK, h.Reason = false, keeperapi.MemberBehind
 	}
 	if !h.OK && m.answer != nil && m.answer.Trouble != "" {
 		h.Reason += "; disk error: " + m.answer.Trouble
