@@ -149,7 +149,7 @@ func (b Brief) Move(h push.Handle, group string, in bool) (refused, err error) {
 // rollSlice is how many members of a group a loop tells in one turn.
 const rollSlice = 1024
 
-// Members counts the connections by which each user is in a group. The error says
+// Members counts the connections by which each user is in a group, which are 0 between two long polls. The error says
 // that a loop did not answer before ctx was done.
 func (c *Conns) Members(ctx context.Context, group string) (map[string]int, error) {
 	users := make(chan map[string]int, 1)
@@ -164,21 +164,26 @@ func (c *Conns) Members(ctx context.Context, group string) (map[string]int, erro
 
 func (c *Conns) members(group string) map[string]int {
 	users := map[string]int{}
+	count := func(names []string, connections int) {
+		for _, u := range names {
+			users[u] += connections
+		}
+	}
 	id, on := c.Loops.Shared.Router.GroupLookup([]byte(group))
 	for i, l := range c.Loops.All {
-		if !on.Has(i) {
-			continue
-		}
 		for cursor, done := uint32(0), false; !done; {
+			var polling []string
 			if l.Do(context.Background(), func() {
-				cursor, done = l.Table.Roll(id, cursor, rollSlice, func(names []string) {
-					for _, u := range names {
-						users[u]++
-					}
-				})
+				if done = !on.Has(i); !done {
+					cursor, done = l.Table.Roll(id, cursor, rollSlice, func(names []string) { count(names, 1) })
+				}
+				if done { // last, so that it has the polls that have ended during the walk
+					polling = l.Table.Polling(group)
+				}
 			}) != nil {
 				break // the loop has ended
 			}
+			count(polling, 0)
 		}
 	}
 	return users
