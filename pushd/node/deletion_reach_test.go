@@ -40,6 +40,9 @@ func savedEvents(t *testing.T, dir string) (events string) {
 	t.Helper()
 	var saved map[string][]struct{ Text []byte }
 	file, err := os.ReadFile(filepath.Join(dir, "events.v1.json"))
+	if errors.Is(err, os.ErrNotExist) { // a node without waiting events writes no file
+		return ""
+	}
 	if err := cmp.Or(err, json.Unmarshal(file, &saved)); err != nil {
 		t.Fatal(err)
 	}
