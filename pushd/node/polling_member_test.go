@@ -53,8 +53,14 @@ func TestJobForAGroupReachesAMemberBetweenTwoPolls(t *testing.T) {
 		}
 		return got
 	}
-	for _, user := range []string{"removed", "erased", "ann"} {
+	if _, err := backEnd(nodes[1]).Follow(t.Context(), "follower", "room"); err != nil {
+		t.Fatal(err)
+	}
+	for _, user := range []string{"removed", "erased", "follower"} {
 		poll(user)
+	}
+	if _, err := backEnd(nodes[1]).Unfollow(t.Context(), "follower", "room"); err != nil {
+		t.Fatal(err)
 	}
 	changeMember(t, nodes[1], "DELETE", "room", "removed")
 	if status, answer := b.ask("", "POST", "/v1/erase", `{"user":"erased"}`); status != http.StatusOK {
