@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"maps"
 	"slices"
+	"sync"
 	"testing"
 
 	"github.com/pushfleet/pushfleet/internal/api/keeperapi"
@@ -17,6 +18,7 @@ import (
 func TestAsk(t *testing.T) {
 	askers := map[string]*ask.Asker{}
 	engines := map[string]*engine.Engine{}
+	ends := map[string]func(){}
 	var peers []keeperapi.Peer
 	for _, name := range []string{"a.1", "b", "mute", "gone"} {
 		e, err := engine.Open(engine.Config{Node: name, Listen: "127.0.0.1:0", Secret: []byte("secret"), Log: slog.New(slog.DiscardHandler)})
@@ -36,7 +38,8 @@ func TestAsk(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		defer end()
+		ends[name] = sync.OnceFunc(end)
+		defer ends[name]()
 	}
 	f := func(who string, silent ...string) {
 		t.Helper()
@@ -53,6 +56,7 @@ func TestAsk(t *testing.T) {
 	}
 	f("a.1", "mute")
 	f("b", "mute")
+	ends["gone"]() // as a node does; an engine does not wait for its direct connections to close
 	if err := engines["gone"].Close(t.Context()); err != nil {
 		t.Fatal(err)
 	}
