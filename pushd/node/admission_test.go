@@ -134,6 +134,7 @@ func TestAdmissionOutlastsARestartAndARestore(t *testing.T) {
 	}
 	n := start()
 	storeToGroup(t, n, "room", "secret")
+	awaitStoreRead(t, n)
 	c := resumeAs(t, n, "ann", "", "room")
 	storeToGroup(t, n, "room", "m1")
 	c.nextMessage("m1")

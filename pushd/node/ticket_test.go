@@ -37,6 +37,15 @@ func storedAndGaps(t *testing.T, n *testnode.Node, c *reader, group string) (got
 	return slices.Compact(got)
 }
 
+// awaitStoreRead waits until the node has read all stored messages, because a join counts from those that it has read.
+func awaitStoreRead(t *testing.T, n *testnode.Node) {
+	t.Helper()
+	witness := resumeAs(t, n, "witness", "", "other")
+	storeToGroup(t, n, "other", "read")
+	witness.skipTo(`"data":"read"`)
+	witness.leave(n)
+}
+
 func TestTicketsDecideOnTheStoredMessagesOfAnAbsence(t *testing.T) {
 	t.Parallel()
 	type story struct {
@@ -65,9 +74,7 @@ func TestTicketsDecideOnTheStoredMessagesOfAnAbsence(t *testing.T) {
 			}
 			storeToGroup(t, n, "room0", "old room")
 			storeToGroup(t, n, "new", "new room")
-			witness := resumeAs(t, n, "witness", "", "other") // a join counts from the messages that the node has read
-			storeToGroup(t, n, "other", "read")
-			witness.skipTo(`"data":"read"`)
+			awaitStoreRead(t, n)
 			if s.edit != nil {
 				pos = s.edit(pos)
 			}
@@ -143,6 +150,7 @@ func TestClientThatIsAddedToItsFirstGroupGetsItsStoredMessages(t *testing.T) {
 	storeToGroup(t, n, "room", "secret")
 	changeMember(t, n, http.MethodPut, "room", "ann")
 	storeToGroup(t, n, "room", "welcome")
+	awaitStoreRead(t, n)
 	if got := storedAndGaps(t, n, connect(pos), "room"); !slices.Equal(got, []string{"welcome"}) {
 		t.Errorf("from %s, the client gets %q", pos, got)
 	}
@@ -180,6 +188,7 @@ func TestLiftedRemovalEndsOnlyTheTicketsFromBeforeIt(t *testing.T) {
 	before := visit(signed(claims{"sub": "ann", "groups": []string{"room"}}))
 	changeMember(t, n, http.MethodDelete, "room", "ann")
 	storeToGroup(t, n, "room", "secret")
+	awaitStoreRead(t, n)
 	token := signed(claims{"sub": "ann", "groups": []string{"room"}, "iat": time.Now().Add(2 * time.Second).Unix()})
 	after := visit(token)
 	storeToGroup(t, n, "room", "missed")
