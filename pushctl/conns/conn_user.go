@@ -18,7 +18,7 @@ const userConnsMax = 32
 // notConn is why the name is no ID.
 func findUser(ctx context.Context, nodes []*pushdapi.Client, user string, notConn error) (*app.Answers[*pushdapi.UserInfo], error) {
 	a := app.Ask(ctx, nodes, func(ctx context.Context, c *pushdapi.Client) (*pushdapi.UserInfo, error) { return c.User(ctx, user) })
-	if slices.ContainsFunc(a.Vals, func(u *pushdapi.UserInfo) bool { return u.Online || len(u.Sessions) > 0 }) {
+	if slices.ContainsFunc(a.Vals, func(u *pushdapi.UserInfo) bool { return u.Connections() > 0 }) {
 		return a, nil
 	}
 	return nil, cmp.Or(a.Err(), app.Misuse(app.Advise(fmt.Errorf("no user of this name is connected, and it is an %w", notConn),

@@ -196,7 +196,7 @@ func (w *whying) user(ctx context.Context) error {
 			"  find the load     pushctl stats, pushctl probe cpu")
 	}
 	for _, there := range elsewhere {
-		if len(online) == 0 && there.Online {
+		if len(online) == 0 && there.Connections() > 0 {
 			return app.Advise(fmt.Errorf("%s is connected to %s, which was not queried or did not respond", table.Safe(w.arg), table.Safe(there.Node)),
 				"  query all nodes   pushctl --context NAME why "+table.Safe(w.arg))
 		}

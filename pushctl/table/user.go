@@ -69,12 +69,12 @@ func Gather(user string, answers []*pushdapi.UserInfo) *Whereabouts {
 			w.Revocations = a.Revocations
 		}
 		here.Elsewhere, here.UnansweredNodes, here.Revocations = nil, nil, nil
-		here.Online = len(a.Sessions)+a.Unanswered > 0
 		by[a.Node] = here
 	}
 	for _, node := range slices.Sorted(maps.Keys(by)) {
 		there := by[node]
 		delete(silent, node)
+		there.Online = there.Connections() > 0
 		w.Online = w.Online || there.Online
 		w.BarredSeconds = max(w.BarredSeconds, there.BarredSeconds)
 		if there.IsKnown() {

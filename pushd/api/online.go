@@ -72,7 +72,7 @@ func (p *Server) locate(ctx context.Context, users []string) (online []bool, una
 		return p.Locator.Locate(ctx, users)
 	}
 	for _, user := range users {
-		online = append(online, p.broker.Router.Online([]byte(user)))
+		online = append(online, p.broker.Router.Present(user))
 	}
 	return online, nil, true
 }

@@ -35,7 +35,7 @@ func (p *Broker) User(u string) pushdapi.UserInfo {
 			info.Unanswered++
 		}
 	}
-	info.Online = len(info.Sessions)+info.Unanswered > 0
+	info.Online = info.Connections() > 0 || p.Router.Present(u)
 	return info
 }
 

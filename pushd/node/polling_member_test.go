@@ -15,7 +15,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/testsupport/testnode"
 )
 
-func TestJobForAGroupReachesAMemberBetweenTwoPolls(t *testing.T) {
+func TestUserStaysOnlineAndInGroupsBetweenTwoPolls(t *testing.T) {
 	t.Parallel()
 	keepers := testkeeper.Start(t, 1, nil)
 	var nodes []*testnode.Node
@@ -56,7 +56,7 @@ func TestJobForAGroupReachesAMemberBetweenTwoPolls(t *testing.T) {
 	if _, err := backEnd(nodes[1]).Follow(t.Context(), "follower", "room"); err != nil {
 		t.Fatal(err)
 	}
-	for _, user := range []string{"removed", "erased", "follower"} {
+	for _, user := range []string{"removed", "erased", "banned", "follower"} {
 		poll(user)
 	}
 	if _, err := backEnd(nodes[1]).Unfollow(t.Context(), "follower", "room"); err != nil {
@@ -66,7 +66,18 @@ func TestJobForAGroupReachesAMemberBetweenTwoPolls(t *testing.T) {
 	if status, answer := b.ask("", "POST", "/v1/erase", `{"user":"erased"}`); status != http.StatusOK {
 		t.Fatal(status, answer)
 	}
+	if status, answer := b.ask("", "DELETE", "/v1/users/banned/sessions?bar=1h", ""); status != http.StatusOK {
+		t.Fatal(status, answer)
+	}
 
+	poll("ann")
+	if _, answer := b.ask("", "POST", "/v1/online", `{"users":["erased","banned","ann"]}`); !strings.Contains(answer, `"online":["ann"]`) {
+		t.Errorf("the users who are online: %s", answer)
+	}
+	poll("ann")
+	if _, answer := b.ask("", "GET", "/v1/users/ann", ""); !strings.Contains(answer, `"online":true`) {
+		t.Errorf("the user is %s", answer)
+	}
 	poll("ann")
 	if _, answer := b.ask("", "GET", "/v1/groups/room/members", ""); !strings.Contains(answer, `"members":[{"user":"ann","connections":0}]`) {
 		t.Errorf("the members are %s", answer)

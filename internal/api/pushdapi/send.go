@@ -107,6 +107,16 @@ func (u *UserInfo) IsKnown() bool {
 	return u.Online || u.Replay > 0 || u.Standby != "" || len(u.DroppedBy) > 0 || u.Report != nil
 }
 
+// Connections counts the user's connections to the nodes that have responded. A user who is online has none between
+// two long polls.
+func (u *UserInfo) Connections() int {
+	count := len(u.Sessions) + u.Unanswered
+	for i := range u.Elsewhere {
+		count += u.Elsewhere[i].Connections()
+	}
+	return count
+}
+
 // History is the answer to GET /v1/groups/{group}/messages and /v1/users/{u}/messages.
 type History struct {
 	Count    int64             `json:"count"`            // messages behind the position asked for

@@ -259,7 +259,7 @@ func (f *Fleet) activate() {
 		f.core.SetRegions(f.regions.own, f.regions.all)
 		f.active.Store(true)
 		f.core.SetHolding(standby{f})
-		f.core.SetConnected(func(user string) bool { return f.router.Online([]byte(user)) })
+		f.core.SetConnected(f.router.Present)
 		f.subscribeAll()
 	}
 	f.step(func() {})

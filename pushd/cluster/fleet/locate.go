@@ -19,7 +19,7 @@ const (
 // others. known is false while this node has not met its fleet.
 func (f *Fleet) Locate(ctx context.Context, users []string) (online []bool, unanswered []string, known bool) {
 	for _, user := range users {
-		online = append(online, f.router.Online([]byte(user)))
+		online = append(online, f.router.Present(user))
 	}
 	switch {
 	case !slices.Contains(online, false):

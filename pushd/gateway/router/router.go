@@ -239,6 +239,18 @@ func (r *Router) Online(user []byte) bool {
 	return u != 0
 }
 
+// Present reports whether a user has a connection, or is between two long polls and not banned. Back ends see such a
+// user as online.
+func (r *Router) Present(user string) bool {
+	name := []byte(user)
+	s, tag := r.lookup(name)
+	s.mu.Lock() // the next poll must not log in between the two checks
+	_, u := s.find(tag, name)
+	polling := u == 0 && r.Logs.Users.Of(name).ExpectsPoll(leaveAfter)
+	s.mu.Unlock()
+	return u != 0 || polling && r.Revocations.BarredFor(user) == 0
+}
+
 // Knows reports whether a user has a connection, or an active log for a client that comes back.
 func (r *Router) Knows(user []byte) bool {
 	return r.Online(user) || r.Logs.Users.Of(user).Status().Active

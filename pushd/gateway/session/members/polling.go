@@ -59,8 +59,11 @@ func (n *pollNotes) expire(nowMS uint32) {
 	}
 }
 
-// NotePollEnd keeps the users of a poll in its groups until the client can have polled again. Call it before Leave.
+// NotePollEnd keeps the user of a poll online and in its groups until the client can have polled again. Call it
+// before Leave.
 func (m *Set) NotePollEnd(slot uint32, c *conn.Conn) {
+	log, _ := m.node.Router.UserLog(m.conns.Handle(slot), c.Users)
+	log.NotePollEnd()
 	if c.Groups == 0 {
 		return
 	}
