@@ -134,7 +134,8 @@ func (log Log) NotePollEnd() {
 	}
 }
 
-// ExpectsPoll reports whether a user with long polls has been without a connection for less than some time.
+// ExpectsPoll reports whether a user with long polls has left only a moment ago. The caller knows that
+// the user has no connection.
 func (log Log) ExpectsPoll(within time.Duration) bool {
 	if !log.Exists() {
 		return false
