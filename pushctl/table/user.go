@@ -16,7 +16,8 @@ import (
 // Whereabouts is a user on all nodes.
 type Whereabouts struct {
 	User          string                `json:"user"`
-	Online        bool                  `json:"online"`
+	Online        bool                  `json:"online"` // has a connection
+	BetweenPolls  bool                  `json:"between_polls,omitempty"`
 	BarredSeconds float64               `json:"barred_seconds,omitempty"`
 	Revocations   []pushdapi.Revocation `json:"revocations,omitempty"`
 	Nodes         []pushdapi.UserInfo   `json:"nodes"` // that know the user
@@ -81,6 +82,7 @@ func Gather(user string, answers []*pushdapi.UserInfo) *Whereabouts {
 			w.Nodes = append(w.Nodes, there)
 		}
 	}
+	w.BetweenPolls = !w.Online && slices.ContainsFunc(answers, func(a *pushdapi.UserInfo) bool { return a.Online })
 	w.UnansweredNodes = slices.Sorted(maps.Keys(silent))
 	return w
 }
@@ -108,8 +110,11 @@ func User(w *Whereabouts, now time.Time, wide bool, st Style) []string {
 		}
 	}
 	title := "is not connected"
-	if w.Online {
+	switch {
+	case w.Online:
 		title = "has " + units.Plural(int64(len(g.Rows)+unanswered), "connection")
+	case w.BetweenPolls:
+		title = "is between two long polls"
 	}
 	lines := []string{st.Apply(Strong, Cut(Safe(w.User), Columns-Width(title)-1)+" "+title)}
 	if len(g.Rows) > 0 {
@@ -118,7 +123,7 @@ func User(w *Whereabouts, now time.Time, wide bool, st Style) []string {
 	if unanswered > 0 {
 		notes = append(notes, units.Plural(int64(unanswered), "connection")+" on an event loop that is too busy to respond")
 	}
-	if !w.Online {
+	if !w.Online && !w.BetweenPolls {
 		notes = append(notes, "for the last close or refused login: pushctl why "+Safe(pushdapi.Quote(w.User)))
 	}
 	if w.BarredSeconds > 0 {

@@ -20,7 +20,6 @@ func (log Log) Enter(older bool) {
 	l.mark(hasOlder, older)
 	l.mark(hasSeveral, false)
 	l.mark(isSpoiled, false)
-	l.mark(hasPolled, false)
 	l.leftAt = l.set.Clock()
 	l.noteChange()
 	if l.state != active {
@@ -123,26 +122,6 @@ func (log Log) Away() (_ time.Duration, ok bool) {
 	l := log.lock()
 	defer l.unlock()
 	return time.Duration(msclock.Since(l.set.Clock(), l.leftAt)) * time.Millisecond, l.state == active && !l.is(isUsed)
-}
-
-// NotePollEnd notes that one of a user's connections is about to leave because its long poll is over.
-func (log Log) NotePollEnd() {
-	if log.Exists() {
-		l := log.lock()
-		defer l.unlock()
-		l.mark(hasPolled, true)
-	}
-}
-
-// ExpectsPoll reports whether a user with long polls has left only a moment ago. The caller knows that
-// the user has no connection.
-func (log Log) ExpectsPoll(within time.Duration) bool {
-	if !log.Exists() {
-		return false
-	}
-	l := log.lock()
-	defer l.unlock()
-	return !l.gone && l.is(hasPolled) && int64(msclock.Since(l.set.Clock(), l.leftAt)) < within.Milliseconds()
 }
 
 // Share notes that a user has a client that is away, besides a connected one. The log then keeps its old messages.

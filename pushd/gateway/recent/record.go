@@ -71,7 +71,6 @@ const (
 	hasDropped                      // see Log.NoteDrops
 	isUnconfirmed                   // of a group: its messages may not reach this node yet; see Log.Confirm
 	isUnissued                      // of a user: this node has never issued these positions, not even from an earlier log
-	hasPolled                       // of a user: a long poll has ended since the log last got its first receiver
 )
 
 func (r *record) is(f flags) bool { return r.flags&f != 0 }

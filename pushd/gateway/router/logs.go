@@ -74,6 +74,7 @@ func (r *Router) HasReceivers(name recent.Name) bool {
 
 // Expire drops old messages and logs. Call it about once a second, from one goroutine.
 func (r *Router) Expire() {
+	r.expirePolls()
 	if !r.copying.Load() {
 		r.Logs.Expire()
 	}

@@ -110,29 +110,3 @@ func TestNoReplay(t *testing.T) {
 		t.Fatalf("left: %+v", c)
 	}
 }
-
-func TestOnlyALongPollKeepsAUserPresent(t *testing.T) {
-	b := newBench(t, 100)
-	defer b.close()
-	visit := func(polls bool) {
-		l := b.login(t, "u", 1, &Resume{})
-		if log, _ := b.UserLog(h(1), l); polls {
-			log.NotePollEnd()
-		}
-		b.Drop(h(1), l)
-	}
-	f := func(when string, want bool) {
-		t.Helper()
-		if got := b.Present("u"); got != want {
-			t.Errorf("%s, the user is present: %v", when, got)
-		}
-	}
-	visit(true)
-	b.now += uint32(leaveAfter.Milliseconds()) - 1
-	f("shortly after a poll", true)
-	b.now++
-	f("long after a poll", false)
-	visit(true)
-	visit(false)
-	f("after a poll that the client has cut off", false)
-}

@@ -82,6 +82,7 @@ type Router struct {
 	mem   *slab.Mapping
 
 	shards  [shards]shard
+	polls   []pollNotes // by loop
 	ending  atomic.Bool
 	copying atomic.Bool // neither process of an upgrade lets a log expire during the copy
 }
@@ -106,6 +107,7 @@ func New(c Config) (*Router, error) {
 	}
 	r.Groups.init(groups, max(1, c.Loops), c.Knobs.GroupsMax)
 	r.Groups.known, r.Groups.turn = c.Known, c.Turn
+	r.polls = make([]pollNotes, r.loops)
 	k := &c.Knobs
 	r.Logs, err = recent.New(recent.Config{Loops: r.loops, Table: groups, Messages: c.Messages, Clock: c.Clock, Nanos: c.Nanos,
 		OfUsers:   recent.Limits{Messages: k.ReplayMessages, Bytes: replayBudget{k.ReplayBytes, c.Messages}},
@@ -237,18 +239,6 @@ func (r *Router) Online(user []byte) bool {
 	defer s.mu.Unlock()
 	_, u := s.find(tag, user)
 	return u != 0
-}
-
-// Present reports whether a user has a connection, or is between two long polls and not banned. Back ends see such a
-// user as online.
-func (r *Router) Present(user string) bool {
-	name := []byte(user)
-	s, tag := r.lookup(name)
-	s.mu.Lock() // the next poll must not log in between the two checks
-	_, u := s.find(tag, name)
-	polling := u == 0 && r.Logs.Users.Of(name).ExpectsPoll(leaveAfter)
-	s.mu.Unlock()
-	return u != 0 || polling && r.Revocations.BarredFor(user) == 0
 }
 
 // Knows reports whether a user has a connection, or an active log for a client that comes back.

@@ -15,7 +15,7 @@ import (
 // endPoll ends the response to a long poll. The user's next messages wait in
 // its replay ring until it asks again.
 func (t *Table) endPoll(slot uint32, c *conn.Conn) {
-	t.members.NotePollEnd(slot, c)
+	t.node.Router.NotePollEnd(t.loop.Index, t.conns.Users(slot), t.members.GroupNames(c))
 	keep := c.Is(conn.FlagKeep) && t.drain == nil
 	if keep { // first, because the next poll may come to another loop at once, and would count as a second client
 		t.members.Leave(slot, c)

@@ -43,9 +43,6 @@ func (t *Table) Roll(group, cursor uint32, n int, f func(users []string)) (next 
 	})
 }
 
-// Polling returns the members of a group who may be between two long polls. Call it on the loop.
-func (t *Table) Polling(group string) []string { return t.members.Polling(group) }
-
 // Follow has a connection join and leave groups since its user follows them, or does no
 // more. A connection that may have missed messages to the new groups gets a gap.
 // Call it on the loop.

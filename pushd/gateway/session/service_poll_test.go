@@ -8,7 +8,7 @@ import (
 
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/testsupport/testwait"
-	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/sessiontest"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
@@ -80,7 +80,7 @@ func TestUserStaysConnectedBetweenPolls(t *testing.T) {
 	if users := r.Node.Meters.Census.Count(now)[0].Users; users != 1 {
 		t.Errorf("%d users between two polls", users)
 	}
-	if online := r.Node.Meters.Census.Count(now + uint32(conn.ReturnTime.Milliseconds())); len(online) != 0 {
+	if online := r.Node.Meters.Census.Count(now + uint32(router.ReturnTime.Milliseconds())); len(online) != 0 {
 		t.Errorf("after the last poll: %+v", online)
 	}
 }

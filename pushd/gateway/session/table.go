@@ -221,7 +221,6 @@ func (t *Table) Tick() {
 	t.conns.Queues.Trim()
 	t.positions.Tick()
 	t.rooms.Tick()
-	t.members.Tick()
 	t.stepRecheck()
 	t.delivery.CountOverdue()
 	t.conns.SweepUnserved(t.delivery.HasOverdue())

@@ -169,22 +169,17 @@ func (c *Conns) members(group string) map[string]int {
 			users[u] += connections
 		}
 	}
-	id, on := c.Loops.Shared.Router.GroupLookup([]byte(group))
+	routes := c.Loops.Shared.Router
+	id, on := routes.GroupLookup([]byte(group))
 	for i, l := range c.Loops.All {
-		for cursor, done := uint32(0), false; !done; {
-			var polling []string
+		for cursor, done := uint32(0), !on.Has(i); !done; {
 			if l.Do(context.Background(), func() {
-				if done = !on.Has(i); !done {
-					cursor, done = l.Table.Roll(id, cursor, rollSlice, func(names []string) { count(names, 1) })
-				}
-				if done { // last, so that it has the polls that have ended during the walk
-					polling = l.Table.Polling(group)
-				}
+				cursor, done = l.Table.Roll(id, cursor, rollSlice, func(names []string) { count(names, 1) })
 			}) != nil {
 				break // the loop has ended
 			}
-			count(polling, 0)
 		}
 	}
+	count(routes.Polling(group), 0) // last, so that it has the polls that have ended during the walk
 	return users
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/pushfleet/pushfleet/internal/api/pushdapi"
 	"github.com/pushfleet/pushfleet/internal/diagnosis/lockout"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/wire"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 	"github.com/pushfleet/pushfleet/pushd/meter/service"
@@ -87,7 +88,7 @@ func (r *Records) waitedOutside(slot uint32, c *Conn, older, age time.Duration) 
 // StoredBefore returns by how much a stored message is older than a connection whose client was waiting for it, or 0.
 func (r *Records) StoredBefore(slot uint32, c *Conn, msg slab.Ref) time.Duration {
 	age := time.Duration(r.NowMS-c.Opened()) * time.Millisecond
-	if age > ReturnTime || r.arrivals[slot].awayMS == 0 {
+	if age > router.ReturnTime || r.arrivals[slot].awayMS == 0 {
 		return 0
 	}
 	stored, known := store.TimeOfTail(r.node.Messages.Tail(msg))

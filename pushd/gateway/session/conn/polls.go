@@ -4,14 +4,12 @@ import (
 	"time"
 
 	"github.com/pushfleet/pushfleet/internal/api/push"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/meter/service"
 )
 
-// For the measure of service, a client that polls again within ReturnTime has never left: its user stays connected,
+// For the measure of service, a client that polls again within router.ReturnTime has never left: its user stays connected,
 // and the pause counts towards the age of its messages.
-
-// ReturnTime is how long a client may need to return after a poll or a lost connection.
-const ReturnTime = 10 * time.Second
 
 // ContinuePoll records that a poll follows its client's previous poll after a pause.
 func (r *Records) ContinuePoll(slot uint32, pause time.Duration) {
@@ -20,10 +18,10 @@ func (r *Records) ContinuePoll(slot uint32, pause time.Duration) {
 	}
 }
 
-// leaveCensus stops counting a session's user, or does so after ReturnTime if the client is expected to poll again.
+// leaveCensus stops counting a session's user, or does so after router.ReturnTime if the client is expected to poll again.
 func (r *Records) leaveCensus(slot uint32, c *Conn) {
 	if c.Is(FlagAnswer) || c.Why == push.ClosePollDone {
-		r.census.Pause(c.Queue.App, uint64(r.Handle(slot)), r.NowMS+uint32(ReturnTime.Milliseconds()))
+		r.census.Pause(c.Queue.App, uint64(r.Handle(slot)), r.NowMS+uint32(router.ReturnTime.Milliseconds()))
 		return
 	}
 	r.census.Leave(c.Queue.App, uint64(r.Handle(slot)))

@@ -36,7 +36,6 @@ type Set struct {
 	sids      map[uint32]push.Login // likewise
 	tokens    []firstToken          // by slot
 	staleKeys bool                  // see TakeStaleKeys
-	polls     pollNotes
 }
 
 // SubscriptionVerifier checks a subscription token that has waited some time for its keys.

@@ -3,6 +3,7 @@ package position
 import (
 	"github.com/pushfleet/pushfleet/internal/api/push"
 	"github.com/pushfleet/pushfleet/pushd/gateway/protocol"
+	"github.com/pushfleet/pushfleet/pushd/gateway/router"
 	"github.com/pushfleet/pushfleet/pushd/gateway/session/conn"
 	"github.com/pushfleet/pushfleet/pushd/memory/slab"
 )
@@ -46,7 +47,7 @@ func (t *Tracker) countReturn(slot uint32, c *conn.Conn, l *login, user *subscri
 	if behind := user.placed && user.place != user.log.End(); behind || !user.placed {
 		t.conns.CountReturn(slot, c, l.last, behind)
 	}
-	nextPoll := c.Protocol().Polled && l.user.WasAway && l.user.Away < conn.ReturnTime
+	nextPoll := c.Protocol().Polled && l.user.WasAway && l.user.Away < router.ReturnTime
 	if nextPoll {
 		t.conns.ContinuePoll(slot, l.user.Away)
 	}
@@ -59,7 +60,7 @@ func (t *Tracker) countReturn(slot uint32, c *conn.Conn, l *login, user *subscri
 	}
 	switch {
 	case !missed:
-	case t.node.RouterKnobs.ReplayTTL.Get() < conn.ReturnTime:
+	case t.node.RouterKnobs.ReplayTTL.Get() < router.ReturnTime:
 		t.conns.CountGap(slot, c, "replay.ttl", lost)
 	case full && user.want != nil && !user.placed:
 		t.conns.CountGap(slot, c, "replay", lost*uint32(max(1, user.log.Lacks(*user.want))))
@@ -135,7 +136,7 @@ func (g *Subscriptions) lostEarly(r *subscription) bool {
 		return r.reason == "replay" // a refused subscription counts by itself
 	}
 	age, full := r.log.Overflowed()
-	return r.placed || full && age < conn.ReturnTime || g.node.RouterKnobs.ReplayTTL.Get() < conn.ReturnTime
+	return r.placed || full && age < router.ReturnTime || g.node.RouterKnobs.ReplayTTL.Get() < router.ReturnTime
 }
 
 // Removed notifies a resumable connection that a back end has taken it out of a group.
