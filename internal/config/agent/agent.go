@@ -71,7 +71,7 @@ type Config struct {
 	// Documents holds the content of the registry's knob.Document values; nil if it has none.
 	Documents Documents
 
-	GuardEvery     time.Duration // between looks at guards and at what was set locally; 0 = 250 ms
+	GuardEvery     time.Duration // between looks at guards; 0 = 250 ms
 	Probation      time.Duration // a process that dies sooner after a change comes back without it; 0 = 10 s
 	CanaryPatience time.Duration // a canary's value lasts so long without keepers; 0 = 30 s
 
@@ -143,7 +143,7 @@ type Agent struct {
 	own      own     // the node without keepers
 	started  time.Time
 	lastGood string
-	wake     chan struct{} // a deadline may have come closer
+	wake     chan struct{} // see tickSoon
 
 	view atomic.Pointer[State]
 
@@ -199,6 +199,7 @@ func build(cfg Config, open func(keeperapi.Handler) session) (*Agent, error) {
 	a.recall(now)
 	a.own.begin(cfg.Registry)
 	a.finish(now)
+	cfg.Registry.OnAnyChange(a.tickSoon) // the keepers must know of a local value before somebody asks them
 	return a, nil
 }
 
@@ -243,6 +244,14 @@ func (a *Agent) keep(ctx context.Context) {
 		case <-a.wake:
 			timer.Reset(a.tick(time.Now()))
 		}
+	}
+}
+
+// tickSoon has keep look again without waiting for its timer.
+func (a *Agent) tickSoon() {
+	select {
+	case a.wake <- struct{}{}:
+	default:
 	}
 }
 

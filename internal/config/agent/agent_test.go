@@ -573,10 +573,11 @@ func TestLocalKnobOfWhichTheFleetSaysNothingIsDrift(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := fresh(t).start(true)
 		defer n.end()
+		n.pass(time.Second)
 		if _, err := n.registry.Set("loops.count", "8", "admin", ""); err != nil {
 			t.Fatal(err)
 		}
-		n.pass(time.Second)
+		n.pass(0)
 		n.drifts("loops.count 2 8 local")
 	})
 }

@@ -77,10 +77,7 @@ func (h handler) Update(u keeperapi.Update) keeperapi.Ack {
 		a.cfg.Log.Error("rejected a revision; keeping the previous values", "revision", n.Nacked, "reason", n.Reason)
 	}
 	a.finish(now)
-	select {
-	case a.wake <- struct{}{}: // its deadlines may be the next
-	default:
-	}
+	a.tickSoon() // its deadlines may be the next
 	return a.book.ack
 }
 

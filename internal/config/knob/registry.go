@@ -22,6 +22,7 @@ type Registry struct {
 	mu       sync.Mutex
 	knobs    map[string]*declared
 	rules    []rule
+	watchers []func() // of all knobs
 	revision uint64
 }
 
@@ -99,7 +100,13 @@ func (r *Registry) OnChange(name string, f func(State)) {
 	k.watchers = append(k.watchers, f)
 }
 
-// find needs r.mu.
+// OnAnyChange is like OnChange for every knob, including those that are declared later.
+func (r *Registry) OnAnyChange(f func()) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.watchers = append(r.watchers, f)
+}
+
 // DecidesAccess returns Spec.Access of a knob.
 func (r *Registry) DecidesAccess(name string) bool {
 	r.mu.Lock()
@@ -108,6 +115,7 @@ func (r *Registry) DecidesAccess(name string) bool {
 	return k != nil && k.spec.Access
 }
 
+// find needs r.mu.
 func (r *Registry) find(name string) (*declared, error) {
 	if k := r.knobs[name]; k != nil {
 		return k, nil
@@ -264,6 +272,7 @@ func (r *Registry) apply(t Txn) (changes []Change, told []func(), err error) {
 		for _, f := range e.k.watchers {
 			told = append(told, func() { f(state) })
 		}
+		told = append(told, r.watchers...)
 	}
 	return changes, told, nil
 }
