@@ -48,7 +48,7 @@ func (c *Config) checkEvents(add settings.Adder, readFile func(string) ([]byte, 
 		add("events.url", "a webhook secret is set without a URL: add --events-url https://HOST/PATH, or remove --events-secret-file")
 	}
 	if len(all) == 0 && c.Events.Fleet && !c.requires(configitem.Webhook, configitem.Apps) {
-		add("events.fleet", "there is no back end for these events: add --events-url https://HOST/PATH, or remove --events-fleet")
+		add("events.fleet", "there is no back end for these events: add --events-url https://HOST/PATH or --require-config webhook, or remove --events-fleet")
 	}
 	for _, app := range slices.Sorted(maps.Keys(all)) {
 		e, key := all[app], "apps"

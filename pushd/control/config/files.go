@@ -72,6 +72,6 @@ func (c *Config) checkTokenKeys(add settings.Adder, readFile func(string) ([]byt
 			add("auth.jwt", "%s", line)
 		}
 	case c.Auth == nodeconfig.AuthJWT && !c.hasTokenKeys() && !c.requires(configitem.TokenKeys, configitem.TokenSecret):
-		add("auth.jwt", "no token key is configured: set auth.jwt.keys, or one of auth.jwt.hs256_secret_file, auth.jwt.ed25519_public_key_file, auth.jwt.rs256_public_key_file")
+		add("auth.jwt", "no token key is configured: set auth.jwt.keys, or one of auth.jwt.hs256_secret_file, auth.jwt.ed25519_public_key_file, auth.jwt.rs256_public_key_file; if the keepers have the key, add --require-config token_secret or token_keys")
 	}
 }

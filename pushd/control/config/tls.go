@@ -13,7 +13,7 @@ func (c *Config) TLSOn() bool { return len(c.ListenTLS)+len(c.ListenBoth) > 0 }
 func (c *Config) checkTLS(add settings.Adder, readFile func(string) ([]byte, error)) {
 	t := &c.TLS
 	if c.Auth == nodeconfig.AuthCert && t.ClientCA == "" && !c.requires(configitem.ClientCA) {
-		add("auth.mode", "no client CA is configured, so no client could connect: add --tls-client-ca")
+		add("auth.mode", "no client CA is configured, so no client could connect: add --tls-client-ca, or --require-config client_ca")
 	}
 	switch {
 	case !c.TLSOn():
@@ -22,7 +22,7 @@ func (c *Config) checkTLS(add settings.Adder, readFile func(string) ([]byte, err
 		}
 		return
 	case len(t.Certs) == 0 && !c.requires(configitem.Certificates) || len(t.Certs) != len(t.Keys):
-		add("tls.cert", "there are %d certificates and %d keys: set --tls-cert and --tls-key, one key for each certificate in the same order", len(t.Certs), len(t.Keys))
+		add("tls.cert", "there are %d certificates and %d keys: set --tls-cert and --tls-key, one key for each certificate in the same order, or add --require-config certificates", len(t.Certs), len(t.Keys))
 		return
 	}
 	for _, p := range t.Pairs() {
