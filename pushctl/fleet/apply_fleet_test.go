@@ -94,7 +94,7 @@ func TestCheckReportsALocalValue(t *testing.T) {
 	o.run("apply "+file, 0)
 	o.run("--node "+o.node.PrivateAddr()+" knob set queue.messages_max 5 --local", 0)
 	o.untilANode("the node reports its value", func(n keeperapi.NodeInfo) bool { return len(n.Drift) > 0 })
-	const cause = "queue.messages_max is 5 instead of 100: it was set locally"
+	const cause = "queue.messages_max is 5 instead of 100: it was set locally on the node; replace it with pushctl knob set"
 	o.run("apply --check "+file, 1, cause)
 	o.run("apply "+file, 0, "warning: on ", cause)
 	o.run("apply --check "+o.file("other", "[fleet]"), 0)

@@ -77,6 +77,9 @@ func deviationsOf(nodes []keeperapi.NodeInfo, histories map[string]*keeperapi.Hi
 				continue
 			}
 			cause := fmt.Sprintf("%s is %s instead of %s: %s", drift.Knob, drift.Have, drift.Want, table.DriftText(drift.Reason))
+			if drift.Reason == keeperapi.DriftLocal {
+				cause += "; replace it with pushctl knob set"
+			}
 			if drift.Reason == keeperapi.DriftLocal || drift.Reason == keeperapi.DriftRestart {
 				d.own[cause] = append(d.own[cause], n.ID)
 			} else {

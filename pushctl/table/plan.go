@@ -33,7 +33,7 @@ func Plan(a *keeperapi.Answer, wide bool, st Style) []string {
 func Recorded(a *keeperapi.Answer, extra string, wide bool, st Style) []string {
 	count := len(a.Changes) + len(a.TokenChanges)
 	if count == 0 && a.Checked == nil && a.Rollout == "" {
-		return []string{"nothing to change: the fleet already has these values"}
+		return []string{"nothing to change: the keepers already have these values"}
 	}
 	lines := slices.Concat([]string{st.Apply(Strong, cmp.Or(orNone(a.DryRun, "dry run"), Rev(a.Revision))) + "  " + units.Plural(int64(count), "change")},
 		effects(a, extra, wide, st))
