@@ -66,10 +66,7 @@ func buildPublishers(t testing.TB, commit string) (goCommand, jsCommand []string
 	}
 	source, dir := checkout, t.TempDir()
 	if commit != "" {
-		archive, err := exec.Command("git", "-C", checkout, "archive", commit, "go.mod", "go.sum", "client/publish", "internal/backoff", "clients/js/src").Output()
-		if err != nil {
-			t.Skipf("this checkout lacks the commit %s; use a full clone: %v", commit, err)
-		}
+		archive := output(t, nil, "git", "-C", checkout, "archive", commit, "go.mod", "go.sum", "client", "internal", "clients/js/src")
 		source = t.TempDir()
 		output(t, archive, "tar", "-x", "-C", source)
 		if err := os.CopyFS(filepath.Join(source, program), os.DirFS(filepath.Join(checkout, program))); err != nil {
