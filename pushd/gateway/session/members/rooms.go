@@ -118,6 +118,7 @@ func (m *Set) Release(slot uint32, c *conn.Conn, group string) error {
 		m.changePass(slot, c, group, protocol.Pass{})
 	}
 	m.rooms.Release(slot, group)
+	m.positions.Logs().Restate(slot, c, group)
 	return nil
 }
 

@@ -79,6 +79,19 @@ func (g *Subscriptions) Cover(slot uint32, c *conn.Conn, group string) {
 	}
 }
 
+// Restate sends the position of a group again, whose subscription a client has ended although it stays a member. The
+// client has discarded the position, and could not learn without one that it has lost the group.
+func (g *Subscriptions) Restate(slot uint32, c *conn.Conn, group string) {
+	if !c.Is(conn.FlagAllPositions) { // Cover has taken the group into the sum
+		return
+	}
+	if r := g.toGroup(slot, group); r != nil {
+		r.owesPosition = true
+		return
+	}
+	g.Assigned(slot, c, group)
+}
+
 // needSum begins a sum, without which a client could not learn that it has lost a group. It reports whether there is one.
 func (g *Subscriptions) needSum(slot uint32, c *conn.Conn) bool {
 	if output.MayHaveSum(c) && !g.hasSum(slot, c) && !c.Is(conn.FlagCheckUser) {
