@@ -247,7 +247,7 @@ func (a *Agent) keep(ctx context.Context) {
 	}
 }
 
-// tickSoon has keep look again without waiting for its timer.
+// tickSoon starts the next tick without waiting for its timer.
 func (a *Agent) tickSoon() {
 	select {
 	case a.wake <- struct{}{}:
